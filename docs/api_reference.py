@@ -15,7 +15,7 @@ import tocsin
 HEAD = """\
 # API reference
 
-`make docs` generates this page from the docstrings. For examples of the methods, see `help(tocsin.Matcher)`,
+`make docs` generates this page from the docstrings. For examples, see `help(tocsin.Matcher)`,
 [The library](python-api.md) and [The client](client.md). A name without a module is in `tocsin`.
 
 The signatures abbreviate these types:
@@ -47,7 +47,15 @@ NOTES = {
     "Limits": "The fields are those of the [`[limits]` settings](settings.md#limits).",
 }
 
-INTERNAL = {"connection", "event_sender", "notification_reader", "notification_topics", "has_buffered", "start_closing"}
+INTERNAL = {
+    "connection",
+    "editing",
+    "event_sender",
+    "notification_reader",
+    "notification_topics",
+    "has_buffered",
+    "start_closing",
+}
 """Members for the commands and the server."""
 
 RETURNED = {"Stream", "AsyncStream", "tocsin.spark.StreamingJob"}
@@ -102,8 +110,7 @@ def _members(class_: type) -> Iterator[str]:
             yield f"#### `{class_.__name__}.{name}`"
             called = f"{class_.__name__}.{name}" if isinstance(member, classmethod) else name
             yield "A property." if isinstance(member, property) else _signature(called, getattr(class_, name))
-            docstring = inspect.getdoc(getattr(class_, name)) or ""
-            yield from _paragraphs(docstring.partition("\nExamples\n")[0])  # the guides have the same examples
+            yield from _paragraphs(inspect.getdoc(getattr(class_, name)) or "")
     if wrappers:
         yield f"#### Other methods of `{class_.__name__}`"
         yield textwrap.fill(f"These take the arguments of `Client`'s: {', '.join(wrappers)}.", WIDTH)
@@ -161,13 +168,12 @@ def _type(annotation: Any) -> str:
 
 def _paragraphs(docstring: str) -> Iterator[str]:
     """Convert a docstring to Markdown."""
-    summary, *sections = re.split(r"^(\w[\w ]*)\n-{3,}\n", docstring, flags=re.MULTILINE)
+    without_examples = docstring.partition("\nExamples\n")[0]  # the guides have the same
+    summary, *sections = re.split(r"^(\w[\w ]*)\n-{3,}\n", without_examples, flags=re.MULTILINE)
     yield _inline(summary.strip())
     for title, text in zip(sections[::2], sections[1::2], strict=True):
         yield f"**{title}**"
-        if title == "Examples":
-            yield f"```pycon\n{text.strip()}\n```"
-        elif items := re.findall(r"^(\S.*)\n((?:    .*\n?)+)", text, re.MULTILINE):
+        if items := re.findall(r"^(\S.*)\n((?:    .*\n?)+)", text, re.MULTILINE):
             yield "\n".join(_item(names, description) for names, description in items)
         else:
             yield _inline(text.strip())

@@ -3,16 +3,18 @@
     python examples/price_alerts.py                        # with a job in memory; then open http://127.0.0.1:8000
     python examples/price_alerts.py --config tocsin.toml   # with the job that has these settings
 
-It needs the extra ``serve``. The user's name is part of the URL; a real service would take it from its login.
+It needs the extra ``serve``, and ``job.include_event`` to show prices. The user's name is part of the URL; a real
+service would take it from its login.
 """
 
 import argparse
 import asyncio
+import json
 import logging
 import sqlite3
 import tempfile
 from collections.abc import AsyncIterator
-from contextlib import asynccontextmanager, closing
+from contextlib import asynccontextmanager, closing, suppress
 from decimal import Decimal
 from pathlib import Path
 from typing import Annotated, Any
@@ -40,6 +42,9 @@ class Inbox:
     def __init__(self, file: Path) -> None:
         self._file = file
         self._run("CREATE TABLE IF NOT EXISTS inbox (id PRIMARY KEY, user, product, price_limit, shop, status)")
+        for column in ("price", "time"):
+            with suppress(sqlite3.OperationalError):  # the file has it already
+                self._run(f"ALTER TABLE inbox ADD {column}")
 
     def add(self, notification: tocsin.Notification) -> None:
         """Store an alert once. A group repeats some after a crash, and the primary key drops those."""
@@ -47,16 +52,19 @@ class Inbox:
             event, labels = notification.event, notification.labels
             id_ = f"{event.topic}/{event.partition}/{event.offset}/{notification.subscription}"
             row = id_, labels["user"], labels["product"], labels["limit"], str(alert.key["shop"][0]), alert.status
-            self._run("INSERT OR IGNORE INTO inbox VALUES (?, ?, ?, ?, ?, ?)", *row)
+            price = json.loads(bytes(notification.event_body or b"{}")).get("price")
+            shown = format_price(price) if isinstance(price, int | float) else None
+            self._run("INSERT OR IGNORE INTO inbox VALUES (?, ?, ?, ?, ?, ?, ?, ?)", *row, shown, event.time)
 
-    def of(self, user: str) -> list[dict[str, str]]:
+    def of(self, user: str) -> list[dict[str, str | None]]:
         """Return a user's latest alerts, newest first."""
-        query = "SELECT product, price_limit, shop, status FROM inbox WHERE user = ? ORDER BY rowid DESC LIMIT 50"
-        return [dict(zip(("product", "limit", "shop", "status"), row, strict=True)) for row in self._run(query, user)]
+        columns = "product, price_limit AS 'limit', shop, status, price, time"
+        return self._run(f"SELECT {columns} FROM inbox WHERE user = ? ORDER BY rowid DESC LIMIT 50", user)
 
-    def _run(self, statement: str, *values: str) -> list[Any]:
+    def _run(self, statement: str, *values: str | None) -> list[Any]:
         with closing(sqlite3.connect(self._file)) as database, database:
-            return database.execute(statement, values).fetchall()
+            database.row_factory = sqlite3.Row
+            return list(map(dict, database.execute(statement, values)))
 
 
 async def fill_inbox(client: tocsin.AsyncClient, inbox: Inbox) -> None:
@@ -127,7 +135,7 @@ async def unwatch(client: Client, user: User, product: str) -> tocsin.Receipt:
 @api.get("/users/{user}/alerts")
 async def list_alerts(client: Client, user: User) -> list[tocsin.Subscription]:
     """Return the user's alerts."""
-    return await client.subscriptions(prefix=f"{PREFIX}{user}/", limit=None)
+    return await client.subscriptions(prefix=f"{PREFIX}{user}/")
 
 
 @api.get("/users/{user}/cheap")
@@ -181,7 +189,8 @@ def main() -> None:
         uvicorn.run(create_app(tocsin.AsyncClient(config=arguments.config), arguments.inbox), port=arguments.port)
     else:
         with tempfile.TemporaryDirectory() as folder:
-            uvicorn.run(create_app(AsyncMemoryClient(), Path(folder, "inbox.db")), port=arguments.port)
+            client = AsyncMemoryClient(settings={"job.include_event": True})
+            uvicorn.run(create_app(client, Path(folder, "inbox.db")), port=arguments.port)
 
 
 if __name__ == "__main__":

@@ -49,6 +49,9 @@ DEFAULT_MEMORY_BYTES: Final = 500_000_000
 MAX_MEMORY_BYTES: Final = 100_000_000_000
 """The range and the default of the limit on what policies remember, in a job and in a matcher."""
 
+LAPSE: Final = 300_000_000
+"""A run lapses this many microseconds after an event that lacks an attribute of its filter, unless it matches again."""
+
 FOREVER: Final = 2**61
 """The cooldown ``forever`` in microseconds. Adding it to any time stays within 64 bits."""
 
@@ -92,6 +95,7 @@ class AlertPolicy(msgspec.Struct, frozen=True):
     sum: str = ""
     over: int | float = 0
     keep_window: bool = False
+    at_most: int = 0
 
     @property
     def attributes(self) -> tuple[str, ...]:
@@ -100,14 +104,24 @@ class AlertPolicy(msgspec.Struct, frozen=True):
         return tuple(filter(None, (*self.per, self.distinct, converted_attribute(operand) or operand)))
 
     @property
+    def needs_key(self) -> bool:
+        """Whether it ignores the events that lack an attribute of ``per``. Under other policies they share a key."""
+        return bool(self.count or self.sum or self.on_change or self.changed or self.silence)
+
+    @property
+    def window(self) -> int:
+        """The length of each key's window. The ``within`` of a cap belongs to no key."""
+        return 0 if self.at_most else self.within
+
+    @property
     def longest(self) -> int:
         """The longest time for which a key's past can matter, apart from an open run."""
-        return FOREVER if self.changed else max(self.cooldown, self.within, self.for_, self.silence)
+        return FOREVER if self.changed else max(self.cooldown, self.window, self.for_, self.silence)
 
     @property
     def identity(self) -> AlertPolicy:
         """The options that a subscription's state belongs to. Editing the others keeps the state."""
-        return msgspec.structs.replace(self, until="", repeat=0, expect=())
+        return msgspec.structs.replace(self, until="", repeat=0, expect=(), at_most=0, within=self.window)
 
     @property
     def least_change(self) -> LeastChange | None:
@@ -127,7 +141,8 @@ _DURATIONS: Final = ("cooldown", "within", "for", "silence", "repeat")
 
 _NEEDS: Final = {
     "count": ("within",),
-    "within": ("count", "sum"),
+    "at_most": ("within",),
+    "within": ("count", "sum", "at_most"),
     "keep_window": ("count", "sum"),
     "sum": ("over",),
     "over": ("sum",),
@@ -147,9 +162,10 @@ _EXCLUDES: Final = {
     "silence": ("cooldown", "count", "on_change"),
     "changed": ("count", "on_change", "silence"),
     "sum": ("count", "distinct", "on_change", "silence", "changed"),
+    "at_most": ("count", "sum", "silence"),
 }
 
-_RULES: Final = ("cooldown", "count", "sum", "on_change", "silence", "changed")
+_RULES: Final = ("cooldown", "count", "sum", "on_change", "silence", "changed", "at_most")
 
 _SCOPED: Final = b',"scope":true}'
 """The end of a scoped subscription's stored policy. A release without scopes rejects it, as any unknown field."""
@@ -265,7 +281,7 @@ def _parse_option(name: str, value: Any, limits: Limits) -> Any:
 
 
 def _check_plain_option(name: str, value: Any) -> None:
-    if name == "count" and (type(value) is not int or not 1 <= value <= MAX_COUNT):
+    if name in ("count", "at_most") and (type(value) is not int or not 1 <= value <= MAX_COUNT):
         raise _invalid(name, f"is {describe_value(value)}; use a whole number from 1 to {MAX_COUNT:,}")
     if name == "epoch" and (not isinstance(value, str) or len(value) > MAX_EPOCH_LENGTH):
         raise _invalid(name, f"is {describe_value(value)}; use a string of at most {MAX_EPOCH_LENGTH} characters")

@@ -125,7 +125,7 @@ def reserved_name_error(name: str, path: str) -> ValidationError:
     )
 
 
-def integer_range_error(value: int, path: str) -> ValidationError:
+def integer_range_error(value: float, path: str) -> ValidationError:
     """Return the error for an integer outside the signed 64-bit range."""
     return ValidationError("value.integer_range", f"the integer {format_number(value)} {INTEGER_RANGE}", path)
 

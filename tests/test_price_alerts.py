@@ -1,5 +1,6 @@
 """The example application on a client in memory: its API, and its page in Chromium."""
 
+import re
 import subprocess
 import sys
 import urllib.request
@@ -116,11 +117,21 @@ def test_a_user_watches_a_product_and_gets_an_alert_in_the_browser(url):
     with chromium() as browser, closing(browser.new_page(viewport={"width": 375, "height": 700})) as page:
         page.goto(url)
         alerts = page.locator("#alerts li")
+        page.fill("#user", "second")
+        submit("#watch", product=" ", limit="1")
+        expect(page.locator("#error")).to_contain_text("product: ")
+        page.context.set_offline(True)
+        expect(page.locator("#outage")).to_contain_text("does not respond")
+        page.context.set_offline(False)
+        expect(page.locator("#outage")).to_be_empty()
         for limit, price in (("25", "23"), ("10", "9")):
             submit("#watch", product=HOSTILE, limit=limit)
             submit("#report", product=HOSTILE, price=price)
-        received = [f"{HOSTILE} at north costs at most {limit}" for limit in ("10.00", "25.00")]
-        expect(page.locator("#inbox li")).to_have_text(received)
+        news = ("9.00, within your limit of 10.00", "23.00, within your limit of 25.00")
+        expect(page.locator("#inbox li")).to_contain_text([f": {HOSTILE} at north costs {text}" for text in news])
+        expect(page.locator("#inbox li").first).to_contain_text(re.compile(r"\d:\d\d:\d\d"))
+        owned = [len(page.request.get(f"{url}/api/users/{user}/alerts").json()) for user in ("guest", "second")]
+        assert owned == [0, 1]
         expect(alerts).to_contain_text(f"{HOSTILE} for at most 10.00, now at north")
         assert (page.locator("b").count(), page.evaluate("document.documentElement.scrollWidth")) == (0, 375)
         page.get_by_role("button", name="Pause").click()

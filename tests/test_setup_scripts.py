@@ -9,6 +9,7 @@ import pty
 import shutil
 import subprocess
 import sys
+import venv
 from pathlib import Path
 
 import pytest
@@ -183,14 +184,47 @@ def test_a_missing_venv_module_is_installed_and_the_jdk_is_kept(machine, may_ins
     if may_install:
         machine.allow_installing()
     machine.add("apt-get", f'touch "{machine.tree}/installed"')
-    system_python = "case $2 in *base_prefix*) echo python3.12-venv ;; *ensurepip | venv) [ -f installed ] ;; esac"
+    system_python = "case $2 in *base_prefix*) echo python3.12-venv ;; *ensurepip) [ -f installed ] ;; "
+    system_python += 'venv) [ -f installed ] && mkdir "$3/bin" && cp "$0" "$3/bin/python" ;; esac'
     machine.write(machine.bin / "python3", system_python)
     jdk = machine.write_java(machine.tree / ".venv/jdk/bin/java", "17.0.2")
     stale = machine.write(machine.tree / ".venv/bin/tocsin", "")
+    (machine.tree / ".venv/.made-by-tocsin").touch()
     done = machine.run("environment.sh", ".venv")
     assert machine.calls == ["apt-get update", f"{INSTALL} python3.12-venv"] * may_install
     assert ("install its venv module" in done.stderr) is not may_install
     assert (done.returncode == 0, jdk.exists(), stale.exists()) == (may_install, True, False)
+
+
+def test_an_environment_without_pip_keeps_its_packages_and_gets_pip(machine):
+    venv.create(folder := machine.tree / ".venv", symlinks=True)
+    own = machine.write(folder / "bin" / "own-tool", "")
+    assert machine.run("environment.sh", ".venv").returncode == 0
+    assert own.exists()
+    assert subprocess.run([folder / "bin/python", "-m", "pip", "--version"]).returncode == 0
+
+
+def test_an_environment_that_the_script_left_unfinished_is_created_again(machine):
+    machine.variables["PYTHON"] = sys.executable
+    machine.write(machine.tree / ".venv/bin/python", '[ "$1" = -c ]')
+    (machine.tree / ".venv/.made-by-tocsin").touch()
+    assert machine.run("environment.sh", ".venv").returncode == 0
+    assert (machine.tree / ".venv/bin/activate").exists()
+
+
+def test_a_folder_that_the_script_did_not_create_is_never_emptied(machine):
+    machine.variables["PYTHON"] = sys.executable
+    own = machine.write(machine.tree / ".venv/bin/python", "exit 1")
+    done = machine.run("environment.sh", ".venv")
+    assert (done.returncode, own.exists()) == (1, True)
+    assert "rename or delete it" in done.stderr
+
+
+def test_a_failed_installation_shows_the_error_of_pip_and_the_remedy(machine):
+    machine.write(machine.tree / ".venv/bin/python", '[ "$3" != install ] || { echo "no route"; exit 1; }')
+    done = machine.run("environment.sh", ".venv", "demo")
+    assert done.returncode == 1
+    assert "no route\ntocsin: the installation failed" in done.stderr
 
 
 @pytest.mark.parametrize("leftover", [None, "file", "folder"])

@@ -32,9 +32,9 @@ from tocsin.stream.base.config.settings import load_settings
 from tocsin.stream.base.jvm.broker import Broker
 from tocsin.stream.commit.progress import IndexProgress, Stopping
 from tocsin.stream.kafka import clients
-from tocsin.stream.kafka.formats.encoding import Encoding
 from tocsin.stream.kafka.topics import ensure_topics
 from tocsin.stream.monitoring.instruments import Instruments
+from tocsin.stream.records.encoding import Encoding
 
 SUBSCRIPTIONS, MATCHES = 10_000, 10
 SAMPLE, REPEATS, RESTARTS, SEED = 20_000, 5, 3, 1

@@ -15,8 +15,6 @@ from collections.abc import Callable, Iterable
 from statistics import median
 from typing import TypedDict
 
-import psutil
-
 from benchmarks.workloads.saved_searches import KINDS, Body, SavedSearches
 from tocsin import Matcher
 
@@ -99,7 +97,7 @@ def time_slowest_step(workload: Workload) -> float:
         step, started = workload.draw(range(first, first + REPLACED_AT_ONCE)), time.perf_counter()
         workload.load(step, first)
         seconds.append(time.perf_counter() - started)
-    while psutil.Process().children() or threading.active_count() > 1:  # earlier releases merge in child processes
+    while threading.active_count() > 1:
         time.sleep(0.05)
         started = time.perf_counter()
         workload.matcher.match(workload.events[0])

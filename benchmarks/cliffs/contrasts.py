@@ -8,8 +8,9 @@ from functools import partial
 from itertools import count
 from zoneinfo import available_timezones
 
-from benchmarks.cliffs.measure import EVENTS, Row, Side, load, require_equal_matches, time_in_turns, time_matching
+from benchmarks.cliffs.measure import EVENTS, Row, Side, load, require_equal_matches, time_matching
 from benchmarks.cliffs.tenants import MANY, TARGET
+from benchmarks.support.timing import time_in_turns
 from benchmarks.workloads.saved_searches import WORDS
 
 ROUTE_TARGET = 3

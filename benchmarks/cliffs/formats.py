@@ -4,8 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from benchmarks.cliffs.measure import Row, time_in_turns
+from benchmarks.cliffs.measure import Row
 from benchmarks.formats.run import Body, prepared_tasks
+from benchmarks.support.timing import time_in_turns
 
 FORMATS: dict[str, tuple[str, str, dict[Body, float]]] = {
     "formats: Avro against JSON": ("avro", "json", {False: 1.5, "record": 1.5}),

@@ -2,19 +2,16 @@
 
 from __future__ import annotations
 
-import time
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from functools import partial
 from typing import Any, NamedTuple
 
 import msgspec
 
+from benchmarks.support.timing import time_in_turns
 from tocsin import Matcher
-from tocsin.index.primitives.columns.gc_pause import no_garbage_collection
 
 BLOCK, EVENTS = 32, 64
-
-_ROUNDS, _MIN_ROUNDS, _SECONDS = 5, 2, 0.2
 
 
 class Row(NamedTuple):
@@ -44,20 +41,6 @@ def load(bodies: Iterable[str | Mapping[str, Any]]) -> Matcher:
     matcher = Matcher()
     matcher.add_many({f"{number:05}": body for number, body in enumerate(bodies)})
     return matcher
-
-
-def time_in_turns(actions: Sequence[Callable[[], object]]) -> list[float]:
-    """Return the CPU seconds of the fastest call of each action."""
-    times: list[list[float]] = [[] for _ in actions]
-    with no_garbage_collection():
-        for done in range(_ROUNDS):
-            if done >= _MIN_ROUNDS and sum(map(sum, times)) > _SECONDS:
-                break
-            for action, own in zip(actions, times, strict=True):
-                started = time.process_time()
-                action()
-                own.append(time.process_time() - started)
-    return list(map(min, times))
 
 
 def time_matching(name: str, variant: str, case: Side, baseline: Side, target: float) -> Iterator[Row]:

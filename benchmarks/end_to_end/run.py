@@ -121,7 +121,7 @@ def _options() -> argparse.Namespace:
         "--warm-up", type=amount_or_none, default=45.0, help="seconds of load before anything is measured"
     )
     options.add_argument("--events", type=count, default=500_000, help="size of the backlog")
-    options.add_argument("--commit", choices=("driver", "tasks", "auto"), default="driver", help="sets job.commit")
+    options.add_argument("--commit", choices=("driver", "tasks", "auto"), default="auto", help="sets job.commit")
     options.add_argument("--forwarding", action="store_true", help="compare forwarding with job.include_event")
     options.add_argument("--rounds", type=count, default=3, help="backlogs for each job, with --forwarding")
     return options.parse_args()

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import defaultdict
 from collections.abc import Callable, Iterable, Sequence
 from itertools import starmap
 from statistics import median
@@ -117,7 +118,12 @@ def _cell(own: Samples, peers: Iterable[Samples], show: Callable[[Samples], str]
 
 
 def _settings(figures: Figures) -> str:
-    return "".join(f"* The {part}: {one.software}. {one.hardware}.\n" for part, one in figures.settings.items())
+    parts = defaultdict[str, list[str]](list)
+    for part, one in figures.settings.items():
+        parts[f"{one.software}. {one.hardware}."].append(f"the {part}")
+    if len(parts) == 1:
+        return f"{next(iter(parts))}\n"
+    return "".join(f"* For {' and '.join(names)}: {setting}\n" for setting, names in parts.items())
 
 
 def _library(figures: Figures) -> str:
@@ -246,5 +252,7 @@ def _headline_job(figures: Figures) -> str:
 def _format_speed(own: Samples, peer: Samples) -> str:
     """Return how Tocsin's time compares with a peer's, such as ``3.6× faster``."""
     factor = median(peer) / median(own)
-    text = f"{format_rounded(factor)}× faster" if factor >= 1 else f"{format_rounded(1 / factor)}× slower"
-    return mark_noise(own, [peer], text)
+    times = format_rounded(max(factor, 1 / factor))
+    if times == "1.0":
+        return "About equal"
+    return mark_noise(own, [peer], f"{times}× {'faster' if factor > 1 else 'slower'}")

@@ -19,7 +19,7 @@ import msgspec
 
 from benchmarks.workloads.change_events import CHANGE, Field, Struct, encode_json
 from tocsin.schemas.codecs.registry.framing import add_registry_prefix
-from tocsin.stream.kafka.formats.decoding import Format
+from tocsin.stream.records.decoding import Format
 
 AVRO_ID, UNION_ID, PROTOBUF_ID = range(1, 4)
 

@@ -30,10 +30,10 @@ from benchmarks.workloads.change_events import change_events, change_patterns
 from tocsin.index.primitives.columns.gc_pause import no_garbage_collection
 from tocsin.index.updates.writer import IndexWriter
 from tocsin.schemas.errors import TocsinError
-from tocsin.stream.kafka.formats import rows
-from tocsin.stream.kafka.formats.decoding import Decoding
-from tocsin.stream.kafka.formats.match_task import MatchTask
-from tocsin.stream.kafka.formats.spool import SpoolPlan
+from tocsin.stream.records.decoding import Decoding
+from tocsin.stream.tasks import rows
+from tocsin.stream.tasks.match_task import MatchTask
+from tocsin.stream.tasks.spool import SpoolPlan
 from tocsin.stream.workers import matcher, warm_up
 
 FILE = RESULTS / "formats.json"
@@ -43,7 +43,7 @@ ROUNDS = 9
 Body = bool | Literal["record"]
 """A value of ``job.include_event``."""
 
-BODIES: dict[Body, str] = {False: "No body, µs", "record": '`"record"`, µs', True: "`true`, µs"}
+BODIES: dict[Body, str] = {False: "No body, µs", True: "With a body, µs"}
 TITLES = {
     "json": "JSON",
     "avro": "Avro",
@@ -99,7 +99,7 @@ def prepared_tasks(
 ) -> Iterator[tuple[list[Task], dict[str, pa.RecordBatch]]]:
     """Yield a warm task for each pair of an encoding and a kind of body, and the records by encoding."""
     events, patterns = change_events(max(round(EVENTS * scale), 8)), change_patterns()
-    batches = {name: _to_batch(list(ENCODINGS[name].encode(events))) for name in dict(cases)}
+    batches = {name: to_batch(list(ENCODINGS[name].encode(events))) for name in dict(cases)}
     with tempfile.TemporaryDirectory(prefix="tocsin-bench-") as index, serving_schemas() as url:
         segment = warm_up.build_segment(index, list(map(str.encode, patterns)), list(patterns.values()))
         version, spool = IndexWriter(index).publish([segment], [], {0: 1}), SpoolPlan(index, sys.maxsize)
@@ -107,9 +107,9 @@ def prepared_tasks(
         for name, body in cases:
             decoding = Decoding(ENCODINGS[name].format, registry=(("url", url),))
             tasks.append(
-                partial(_run, MatchTask(index, version, "events", decoding, 0, "match", body, spool), batches[name])
+                partial(run_task, MatchTask(index, version, "events", decoding, 0, "match", body, spool), batches[name])
             )
-        if len({_list_matches(task()) for task in tasks}) > 1:
+        if len({list_matches(task()) for task in tasks}) > 1:
             raise TocsinError("the formats give different matches")
         try:
             yield tasks, batches
@@ -117,29 +117,31 @@ def prepared_tasks(
             matcher.forget_indexes()
 
 
-def _to_batch(values: Sequence[bytes]) -> pa.RecordBatch:
+def to_batch(values: Sequence[bytes]) -> pa.RecordBatch:
+    """Return records without keys."""
     return warm_up._records([None] * len(values), values)
 
 
-def _run(task: MatchTask, batch: pa.RecordBatch) -> list[pa.RecordBatch]:
+def run_task(task: MatchTask, batch: pa.RecordBatch) -> list[pa.RecordBatch]:
+    """Call the function that Spark calls."""
     return list(matcher.match_batches(task, iter([batch])))
 
 
-def _list_matches(output: Sequence[pa.RecordBatch]) -> tuple[tuple[str, int], ...]:
+def list_matches(output: Sequence[pa.RecordBatch]) -> tuple[tuple[str, int], ...]:
+    """Return the id and the offset of each notification."""
     found = map(msgspec.json.decode, rows.values_of(output, rows.Kind.NOTIFICATION))
     return tuple((one["subscription"], one["event"]["offset"]) for one in found)
 
 
 def format_costs(measured: Sequence[Row]) -> str:
-    """Return the figures as a Markdown table. The last column compares the bodies of ``"record"`` with JSON's."""
-    place = list(BODIES).index("record")
+    """Return the figures as a Markdown table. The last column compares the time with a body to JSON's."""
     lines = [
         [
             TITLES[row.encoding],
             f"{row.event_bytes:,}",
             *map(format_spread, row.microseconds),
-            f"{median(row.microseconds[place]) / median(measured[0].microseconds[place]):.1f}",
+            f"{median(row.microseconds[-1]) / median(measured[0].microseconds[-1]):.1f}",
         ]
         for row in measured
     ]
-    return format_figures(["Format", "Bytes", *BODIES.values(), '`"record"`, relative to JSON'], lines)
+    return format_figures(["Format", "Bytes", *BODIES.values(), "With a body, relative to JSON"], lines)

@@ -5,7 +5,7 @@ time, child processes included. One that looks higher is measured again at the e
 rounds decide. The exit code is 1 if the checkout fails, answers differently or exceeds the limit, or if no workload
 could be compared. Unless workloads are named, `benchmarks.cliffs` then prints the checkout's worst ratios.
 
-Command: ``python -m benchmarks.regressions [WORKLOAD ...] [--release 0.2.0] [--scale 1]``, or ``make compare``
+Command: ``python -m benchmarks.regressions [WORKLOAD ...] [--release main] [--scale 1]``, or ``make compare``
 """
 
 from __future__ import annotations

@@ -8,6 +8,7 @@ from pathlib import Path
 
 from benchmarks.regressions import server
 from benchmarks.support.contender_process import ContenderProcess, start_module
+from benchmarks.support.releases import ROOT
 from tocsin.schemas.errors import TocsinError
 
 
@@ -22,7 +23,7 @@ class Version:
     def await_start(self) -> None:
         """Wait until the kernels are loaded, and check that the server has imported the right code."""
         if not Path(self._process.read()).is_relative_to(self._source):
-            raise TocsinError(f"{self.name} has no package tocsin in {self._source}; choose 0.2.0 or a later release")
+            raise TocsinError(f"{self.name} has no package tocsin in {self._source}; choose a later revision")
 
     def ask(self, command: str) -> server.Reply:
         """Send a command and return the reply."""
@@ -33,5 +34,6 @@ class Version:
 @contextmanager
 def start_version(name: str, source: Path) -> Iterator[Version]:
     """Run the version in an import folder."""
-    with start_module(name, source, server.__name__) as process:
+    # Both versions must run the present workloads.
+    with start_module(name, source, server.__name__, checkout=ROOT) as process:
         yield Version(source, process)

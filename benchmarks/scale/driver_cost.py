@@ -52,7 +52,7 @@ def main() -> None:
     parser.add_argument(
         "--release",
         default=LAST_RELEASE,
-        help=f"a version or commit from 0.3.0 on, or its import folder ({LAST_RELEASE})",
+        help=f"a version or commit, or its import folder ({LAST_RELEASE})",
     )
     options = parser.parse_args()
     release = Path(options.release) if Path(options.release).is_dir() else check_out(options.release)

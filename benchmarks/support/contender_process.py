@@ -3,7 +3,7 @@
 There is one protocol. A contender reads commands from its standard input, one per line, and prints each reply as one
 line of JSON. One that has a single task takes it from its arguments, and replies unasked. Messages go to stderr.
 
-A module that runs on a release, and all that it imports, may use only that release's import paths.
+A release runs its own copy of a contender, because internal names change between releases.
 """
 
 from __future__ import annotations
@@ -68,10 +68,15 @@ def start_program(name: str, command: Sequence[str], variables: Mapping[str, str
                     os.killpg(process.pid, signal.SIGKILL)
 
 
-def start_module(name: str, source: Path, module: str, *arguments: object) -> AbstractContextManager[ContenderProcess]:
-    """Start a module of the benchmarks on the version of Tocsin in the import folder ``source``."""
+def start_module(
+    name: str, source: Path, module: str, *arguments: object, checkout: Path | None = None
+) -> AbstractContextManager[ContenderProcess]:
+    """Start a module of the benchmarks on the version of Tocsin in the import folder ``source``.
+
+    The module is that of ``checkout``, by default the one that contains ``source``.
+    """
     variables = {
-        "PYTHONPATH": os.pathsep.join(map(str, (source.absolute(), ROOT))),
+        "PYTHONPATH": os.pathsep.join(str(folder.absolute()) for folder in (source, checkout or source.parent)),
         "PYTHONHASHSEED": "0",
         "TOCSIN_COMPILE": "inline",  # the oracle must never answer in the engine's place
     }

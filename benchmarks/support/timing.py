@@ -16,6 +16,7 @@ from tocsin.index.primitives.jit.instructions import has_feature
 
 Input = TypeVar("Input")
 
+_ROUNDS, _MIN_ROUNDS, _SECONDS = 5, 2, 0.2
 
 _M_TRIM_THRESHOLD, _M_MMAP_MAX = -1, -4
 """Parameters of ``mallopt``, from ``malloc.h``."""
@@ -85,6 +86,20 @@ def time_interleaved(trials: Sequence[Trial], rounds: int, seconds: float) -> li
             if time.perf_counter() - began > seconds:
                 break
     return [Span(sum(span.cpu for span in spans), sum(span.wall for span in spans)) for spans in best]
+
+
+def time_in_turns(actions: Sequence[Callable[[], object]]) -> list[float]:
+    """Return the CPU seconds of the fastest call of each action."""
+    times: list[list[float]] = [[] for _ in actions]
+    with no_garbage_collection():
+        for done in range(_ROUNDS):
+            if done >= _MIN_ROUNDS and sum(map(sum, times)) > _SECONDS:
+                break
+            for action, own in zip(actions, times, strict=True):
+                started = time.process_time()
+                action()
+                own.append(time.process_time() - started)
+    return list(map(min, times))
 
 
 def _timed(call: Callable[[Input], object], given: Input) -> Span:

@@ -18,7 +18,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from benchmarks.support import command
-from benchmarks.support.releases import LAST_RELEASE, RELEASED_COMMITS, check_out
+from benchmarks.support.releases import LAST_RELEASE, check_out
 from benchmarks.support.results import RESULTS, read_rows, require_folder, write_json
 from benchmarks.support.samples import Samples, needs_repeat
 from benchmarks.support.timing import processor
@@ -98,9 +98,7 @@ def measure(
         contenders = [stack.enter_context(start_tocsin(PRESENT, folder))]
         for label, extra in workload.extras.items():
             contenders.append(stack.enter_context(start_tocsin(f"{PRESENT} + {label}", folder, extra=extra)))
-        # The first release cannot import rules, and lacks operators of the detection rules.
-        first = next(iter(RELEASED_COMMITS))
-        if release is not None and (release[0] != first or (workload.filters and name != "detection")):
+        if release is not None:
             contenders.append(stack.enter_context(start_tocsin(release[0], folder, release[1])))
         if peers:
             contenders += [stack.enter_context(start_peer(peer, folder)) for peer in workload.peers]

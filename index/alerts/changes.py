@@ -7,13 +7,14 @@ from typing import NamedTuple, Protocol
 
 import numpy as np
 
-from tocsin.index.alerts.definitions import Definition, attribute_mask, compile_policy
+from tocsin.index.alerts.definitions import Definition, compile_policy
+from tocsin.index.alerts.presence import name_set
 from tocsin.index.segments.deletions import Ordinals
 from tocsin.index.segments.segment import Segment
 from tocsin.schemas.alerts import AlertPolicy
 from tocsin.schemas.codecs.wire_expression import scope_digest
 from tocsin.schemas.expression import Expression
-from tocsin.schemas.validation.policy_warnings import compared_attributes
+from tocsin.schemas.semantics.reference.run_ends import needed_attributes
 
 PolicySegment = tuple[Segment, Ordinals]
 """A segment of subscriptions with policies, and its deleted ordinals."""
@@ -77,12 +78,12 @@ def _definitions(segment: Segment, deleted: Ordinals) -> Iterator[Definition]:
     columns = zip(rows.ids, rows.policy_rows, rows.labels, rows.topic_rows, rows.validity_periods(), strict=True)
     for ordinal, (id_, policy, labels, topic, period) in enumerate(columns):
         if ordinal not in skipped:
-            compared, scope = 0, b""
+            needed = scope = b""
             if decoded is not None:
-                compared = _compared_mask(compile_policy(policy).options, decoded[ordinal].expression)
+                needed = _needed_names(compile_policy(policy).options, decoded[ordinal].expression)
                 scope = scope_digest(decoded[ordinal].scope)
-            yield Definition(id_, policy, labels, topic, *period, ordinal in paused, compared, scope)
+            yield Definition(id_, policy, labels, topic, *period, ordinal in paused, needed, scope)
 
 
-def _compared_mask(policy: AlertPolicy, expression: Expression) -> int:
-    return attribute_mask(compared_attributes(expression)) if policy.on_change and not policy.until else 0
+def _needed_names(policy: AlertPolicy, expression: Expression) -> bytes:
+    return name_set(frozenset(needed_attributes(expression))) if policy.on_change and not policy.until else b""

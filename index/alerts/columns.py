@@ -6,7 +6,7 @@ some *members*, each of which is a subscription with a score.
 
 from __future__ import annotations
 
-EVENT_COLUMNS = 12
+EVENT_COLUMNS = 13
 TIME, TIMESTAMP, ORDER = range(3)
 """The time that the rules use; the event's own, or ``NEVER``; and the time by which partitions are merged."""
 
@@ -14,10 +14,13 @@ TOPIC, PARTITION, OFFSET, HAS_KEY = range(3, 7)
 """The event's record. ``TOPIC`` indexes the batch's topics, and ``OFFSET`` is negative if there is no record."""
 
 GROUPS, PRESENT = range(7, 9)
-"""The number of its groups, and the `tocsin.index.alerts.definitions.attribute_mask` of its attributes."""
+"""The number of its groups, and its row in the batch's ``name_sets``. A negative row stands for all names."""
 
-SHARD, SHARDS, LOGGED = range(9, EVENT_COLUMNS)
+SHARD, SHARDS, LOGGED = range(9, 12)
 """The subscriptions that it was matched against: those of one shard, as of this place in the log."""
+
+HAS_JOBS_TIME = 12
+"""Whether ``TIME`` stands in for an unusable timestamp."""
 
 GROUP_COLUMNS = 6
 ROLE, KEY, SIZE, BASE, WORDS, IS_BITMAP = range(GROUP_COLUMNS)
@@ -27,7 +30,7 @@ ROLES = 6
 MATCHED, UNTIL, OBSERVED, EXPECTED, IGNORED, INCOMPLETE = range(ROLES)
 """The roles of a group: the event matches the members' filters, or their ``until`` and scope; it has the key, and so
 ends the runs that it does not match; or the members expect the key. An ``OBSERVED`` group has size 1, but no members.
-An ``INCOMPLETE`` group is only counted: its match lacks the key or amount of sums, or a number for ``changed``.
+An ``INCOMPLETE`` group is only counted: its match lacks the key, the amount of a sum, or a number for ``changed``.
 """
 
 MEMBER_COLUMNS = 2

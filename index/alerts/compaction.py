@@ -50,19 +50,28 @@ def compact(tables: Tables) -> Tables:
         is_expected[stays] = False
         rules[slots[is_expected], at.IS_STARTING] |= at.WITH_ROOM
         kept, slots, blobs, words = kept[stays], slots[stays], blobs[stays], words[stays]
-    rules[:, at.KEYS] = np.bincount(slots, minlength=len(rules))
+    rules[:, at.KEYS] = np.bincount(slots[entries[kept, at.KEY_HIGH] != at.CAP_KEY], minlength=len(rules))
 
     counters[at.ENTRIES], counters[at.WORDS] = len(kept), words.sum()
     counters[at.FULL_BYTES] = min(counters[at.LIMIT_BYTES], max(MIN_FULL_BYTES, 2 * used_bytes(counters)))
     counters[at.NEXT_COMPACTION] = counters[at.CLOCK] + max(MIN_PAUSE, PAUSE_PER_ENTRY * len(kept))
-    fresh = allocate(rules, counters)
+    fresh = allocate(rules, counters)._replace(names=tables.names)
     if len(tables.places):
         fresh = with_places(fresh, tables.places[kept])
     np.take(entries, kept, axis=0, out=fresh.entries[: len(kept)], mode="clip")  # the default mode uses a buffer
     fresh.entries[: len(kept), at.BLOB] = np.where(words > 0, np.cumsum(words) - words, at.NONE)
     np.take(tables.arena, slice_indices(blobs, words), out=fresh.arena[: counters[at.WORDS]], mode="clip")
+    waiting = find_waits(tables, kept, slots)
+    fresh.waits[waiting] = tables.waits[kept[waiting]]
     link_entries(fresh)
     return fresh
+
+
+def find_waits(tables: Tables, entries: Int64s, slots: Int64s) -> Int64s:
+    """Return the positions of those among some entries that have a row of ``waits``, given their slots."""
+    kinds = tables.rules[:, at.KIND]
+    candidates = np.flatnonzero(((kinds == at.FOLLOWS_RUNS) | (kinds == at.AWAITS_SILENCE))[slots])
+    return candidates[tables.waits[entries[candidates]].any(axis=1)]
 
 
 def are_needed(tables: Tables) -> npt.NDArray[np.bool_]:
@@ -105,7 +114,8 @@ def used_bytes(counters: Int64s) -> int:
 
 def allocate(rules: Int64s, counters: Int64s) -> Tables:
     """Return arrays for ``FULL_BYTES`` of state, with empty hash tables. Pages take memory only once they are used."""
-    capacity = max(int(counters[at.FULL_BYTES]) // at.ENTRY_BYTES + 1, int(counters[at.ENTRIES]))
+    # One match can add the entry of its key, and that of a cap.
+    capacity = max(int(counters[at.FULL_BYTES]) // at.ENTRY_BYTES + 2, int(counters[at.ENTRIES]))
     words = max(int(counters[at.FULL_BYTES]) // 8, int(counters[at.WORDS])) + SPARE_WORDS
     buckets = 1 << (capacity // 2).bit_length()
     arena = np.zeros(words, np.int64)
@@ -120,4 +130,6 @@ def allocate(rules: Int64s, counters: Int64s) -> Tables:
         np.empty((capacity, 2), np.int64),
         np.zeros(0, np.int64),
         np.empty((_OUTPUT_ROWS, at.OUTPUT_COLUMNS), np.int64),
+        np.zeros((capacity, at.WAIT_COLUMNS), np.int64),
+        np.zeros(1, np.int64),
     )

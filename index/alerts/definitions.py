@@ -2,8 +2,7 @@
 
 from __future__ import annotations
 
-import zlib
-from collections.abc import Callable, Iterable
+from collections.abc import Callable
 from fractions import Fraction
 from functools import lru_cache
 from typing import NamedTuple
@@ -15,22 +14,21 @@ from tocsin.index.alerts import layout as at
 from tocsin.schemas.alerts import AlertPolicy, decode_policy, is_scoped_policy
 from tocsin.schemas.semantics.reference.alert_oracle import RETENTION
 
-_MASK_BITS, _BITS_PER_NAME = 62, 3
-
 _SHORT_POLICY_BYTES = 512
 
 POLICY_COLUMNS = (
     *(at.KIND, at.LIFETIME, at.COOLDOWN, at.COUNT, at.WITHIN, at.FOR, at.REPEAT, at.HAS_UNTIL, at.SILENCE),
     *(at.RESOLVED, at.DIRECTION, at.AMOUNT, at.IS_PERCENTAGE),
 )
-DEFINED_COLUMNS = (*POLICY_COLUMNS, at.NOT_BEFORE, at.NOT_AFTER, at.COMPARED, at.IS_PAUSED, at.IS_LIVE)
+DEFINED_COLUMNS = (*POLICY_COLUMNS, at.NOT_BEFORE, at.NOT_AFTER, at.IS_PAUSED, at.IS_LIVE)
 
 
 class Definition(msgspec.Struct, frozen=True, array_like=True, gc=False, forbid_unknown_fields=True):
     """A subscription with a policy, without its filter. The texts are as in a segment's columns.
 
-    The job stores it in Kafka as a MessagePack array, so a new field needs a default and goes last. ``compared`` is the
-    `attribute_mask` of what the filter compares, if its runs have no ``until``. ``scope`` is the scope's digest.
+    The job stores it in Kafka as a MessagePack array, so a new field needs a default and goes last. ``needed`` is the
+    `tocsin.index.alerts.presence.name_set` that an event needs to end a run at once. Up to release 0.9.0 it was a
+    number, which is ignored. ``scope`` is the scope's digest.
     """
 
     id: bytes
@@ -40,7 +38,7 @@ class Definition(msgspec.Struct, frozen=True, array_like=True, gc=False, forbid_
     not_before: int | None = None
     not_after: int | None = None
     paused: bool = False
-    compared: int = 0
+    needed: bytes | int = b""
     scope: bytes = b""
 
 
@@ -61,7 +59,8 @@ def compile_policy(encoded: bytes) -> CompiledPolicy:
 def _compile(encoded: bytes) -> CompiledPolicy:
     p = decode_policy(encoded)
     filters_ends = bool(p.until) or (p.on_change and is_scoped_policy(encoded))
-    row = _kind(p), p.longest + RETENTION, p.cooldown, p.count, p.within, p.for_, p.repeat, filters_ends, p.silence
+    count = p.count or p.at_most
+    row = _kind(p), p.longest + RETENTION, p.cooldown, count, p.within, p.for_, p.repeat, filters_ends, p.silence
     return CompiledPolicy(encoded, p, p.identity, (*row, p.resolved, *_shared_columns(p)))
 
 
@@ -95,6 +94,8 @@ def can_judge_for(old: Definition, new: Definition | None, find_span: Callable[[
     """
     if new is None or new.paused or not keeps_state(old, new) or observes_keys(old) != observes_keys(new):
         return False
+    if isinstance(old.needed, bytes) and isinstance(new.needed, bytes) and old.needed != new.needed:
+        return False  # the log tells only which of the old names an event has
     if not observes_keys(old) or _period(old) == _period(new):
         return True
     # An event outside the old period matched nothing, so inside the new one it would end a run that it continues.
@@ -110,21 +111,7 @@ def _period(definition: Definition) -> tuple[int, int]:
 
 def defined_row(definition: Definition) -> tuple[int, ...]:
     """Return a subscription's `DEFINED_COLUMNS`."""
-    return *compile_policy(definition.policy).row, *_period(definition), definition.compared, definition.paused, 1
-
-
-def attribute_mask(names: Iterable[str]) -> int:
-    """Return a Bloom filter of attribute names. If a mask has a bit that another lacks, so has its set of names."""
-    mask = 0
-    for name in names:
-        mask |= _name_mask(name)
-    return mask
-
-
-@lru_cache(4096)
-def _name_mask(name: str) -> int:
-    hashed = zlib.crc32(name.encode(errors="surrogatepass"))
-    return sum({1 << hashed // _MASK_BITS**place % _MASK_BITS for place in range(_BITS_PER_NAME)})
+    return *compile_policy(definition.policy).row, *_period(definition), definition.paused, 1
 
 
 def _kind(policy: AlertPolicy) -> int:

@@ -7,15 +7,16 @@ from collections.abc import Mapping
 import numpy as np
 
 from tocsin.index.alerts import layout as at
-from tocsin.index.alerts.blake2 import digest_rows
 from tocsin.index.alerts.definitions import Definition, compile_policy
+from tocsin.index.alerts.hashing import digest_rows
 from tocsin.index.alerts.keys import format_key
 from tocsin.index.alerts.layout import Tables
 from tocsin.index.alerts.storage import rebuild_timers
 from tocsin.index.primitives.columns.byte_rows import ByteRows
 from tocsin.index.primitives.jit.annotations import Int64s
+from tocsin.schemas.alerts import LAPSE
 
-_RUN = at.OPEN | at.HAS_NOTIFIED
+_RUN = at.OPEN | at.HAS_NOTIFIED | at.IS_LAPSING
 
 
 def affects_entries(old: Definition, new: Definition) -> bool:
@@ -40,18 +41,29 @@ def revise_entries(tables: Tables, edits: Mapping[int, tuple[Definition, Definit
             has_no_match = is_dropped & (entries[rows, at.NEWEST] == at.NEVER)
             flags[has_no_match], entries[rows[has_no_match], at.EXPIRES] = 0, at.NEVER
         if old.not_after is not None and old.not_after < clock and new.not_after != old.not_after:
-            flags &= at.ARMED | at.IS_LINKED
+            flags &= at.ARMED | at.LISTED
         entries[rows, at.FLAGS] = flags
     if tables.rules[list(edits), at.SILENCE].any():
         rebuild_timers(tables)
 
 
 def postpone_deadlines(tables: Tables, slots: Int64s, time: int) -> None:
-    """Let the pending deadlines of some slots count from a time, unless they are later."""
+    """Let the pending silences and lapses of some slots count from a time, unless they are later."""
     rows = _rows_of(tables, slots)
-    rows = rows[tables.entries[rows, at.FLAGS] & at.ARMED != 0]
-    deadlines = time + tables.rules[tables.entries[rows, at.SLOT], at.SILENCE]
-    tables.entries[rows, at.DEADLINE] = np.maximum(tables.entries[rows, at.DEADLINE], deadlines)
+    armed, lapsing = (rows[tables.entries[rows, at.FLAGS] & flag != 0] for flag in (at.ARMED, at.IS_LAPSING))
+    deadlines = time + tables.rules[tables.entries[armed, at.SLOT], at.SILENCE]
+    tables.entries[armed, at.DEADLINE] = np.maximum(tables.entries[armed, at.DEADLINE], deadlines)
+    tables.waits[lapsing, at.LAPSES] = np.maximum(tables.waits[lapsing, at.LAPSES], time + LAPSE)
+
+
+def limit_deadlines(tables: Tables, time: int) -> None:
+    """Let no deadline count from later than a time or its key's newest match, as one from a wrong clock would."""
+    entries, waits = tables.entries[: tables.counters[at.ENTRIES]], tables.waits
+    starts, durations = np.maximum(entries[:, at.NEWEST], time), tables.rules[entries[:, at.SLOT], at.SILENCE]
+    np.minimum(entries[:, at.DEADLINE], starts + durations, out=entries[:, at.DEADLINE], where=durations != 0)
+    lapsed = np.flatnonzero(waits[: len(entries), at.LAPSES])
+    waits[lapsed, at.LAPSES] = np.minimum(waits[lapsed, at.LAPSES], starts[lapsed] + LAPSE)
+    rebuild_timers(tables)
 
 
 def expected_keys(definition: Definition) -> list[bytes]:

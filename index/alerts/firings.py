@@ -13,9 +13,9 @@ from tocsin.index.alerts import layout as at
 from tocsin.index.alerts.amounts import format_amounts
 from tocsin.index.alerts.batch import AlertBatch, AlertEvents, empty_rows
 from tocsin.index.alerts.compaction import are_needed
-from tocsin.index.alerts.definitions import Definition, compile_policy
+from tocsin.index.alerts.definitions import Definition
 from tocsin.index.alerts.keys import scatter_rows
-from tocsin.index.alerts.last_match import NO_PARTITION, decode_last_matches, stored_key
+from tocsin.index.alerts.last_match import NO_ORIGIN, NO_PARTITION, decode_last_matches, encode_last_match, stored_key
 from tocsin.index.alerts.layout import Tables
 from tocsin.index.alerts.recipients import Recipients, is_foreign
 from tocsin.index.alerts.runs import factorize
@@ -29,7 +29,7 @@ STATUSES: tuple[AlertStatus, ...] = ("firing", "silent", "resolved")
 FIELDS = 11
 CAUSE, SUBSCRIPTION, STATUS, SCORE, INCIDENT, EVENT, KEY, REFERENCE, IS_UNMATCHED, TOTAL, IS_FOREIGN = range(FIELDS)
 """The columns of `Firings`. ``CAUSE`` is the event's position among the processed ones, or -1 for the clock.
-``INCIDENT`` is 0 if there is none. ``IS_UNMATCHED`` is set if the cited event matches neither filter, and
+``INCIDENT`` is 0 if there is none. ``IS_UNMATCHED`` is set if the cited event matches no filter or scope, and
 ``IS_FOREIGN`` if it matches only the ``until`` of a version with another topic or other labels."""
 
 _REFERENCE_HEAD = 16
@@ -47,8 +47,9 @@ class Firings(NamedTuple):
     columns
         int64 [FIELDS, alerts]. ``REFERENCE`` and ``TOTAL`` are negative if there is none.
     subscriptions, events, keys, references, totals
-        What the columns refer to. For ``silent``, the event is the last match, without its body and headers. A
-        subscription can be there in several versions; see `tocsin.index.alerts.recipients`.
+        What the columns refer to. For ``silent``, the event is the last match, without its body and headers. A lapsed
+        run has one without a partition. A subscription can be there in several versions; see
+        `tocsin.index.alerts.recipients`.
     """
 
     columns: Int64s
@@ -106,10 +107,12 @@ class Output:
         columns = np.zeros((FIELDS, out.shape[1]), np.int64)
         columns[[STATUS, SCORE, INCIDENT]] = out[[at.OUT_STATUS, at.OUT_SCORE, at.OUT_INCIDENT]]
         subscriptions, columns[SUBSCRIPTION] = _sorted_subscriptions(definitions, out[at.OUT_SLOT])
-        is_silent = out[at.OUT_STATUS] == at.SILENT
-        compared = np.flatnonzero(~is_silent & (out[at.OUT_BLOB] != at.NONE))
+        is_lapsed = out[at.OUT_STATUS] == at.LAPSED
+        columns[STATUS, is_lapsed] = at.ENDED
+        is_timed = is_lapsed | (out[at.OUT_STATUS] == at.SILENT)
+        compared = np.flatnonzero(~is_timed & (out[at.OUT_BLOB] != at.NONE))
         references = ByteRows.of([self._texts[text][_REFERENCE_HEAD:] for text in out[at.OUT_BLOB, compared].tolist()])
-        columns[REFERENCE], columns[CAUSE] = scatter_rows(references, compared, len(is_silent)).codes, -1
+        columns[REFERENCE], columns[CAUSE] = scatter_rows(references, compared, len(is_timed)).codes, -1
         totals, columns[TOTAL] = empty_rows(0), -1
         if len(summed := np.flatnonzero(out[at.OUT_TOTAL] != at.NONE)):
             totals, columns[TOTAL, summed] = format_amounts(out[at.OUT_TOTAL :, summed]), np.arange(len(summed))
@@ -118,13 +121,13 @@ class Output:
         if batch is not None and causes is not None:
             groups = out[at.OUT_GROUP]
             columns[CAUSE] = causes[1, groups]
-            columns[IS_UNMATCHED] = _are_unmatched(batch.groups[col.ROLE, groups], subscriptions, columns[SUBSCRIPTION])
+            columns[IS_UNMATCHED] = batch.groups[col.ROLE, groups] == col.OBSERVED
             cited, columns[EVENT] = factorize(causes[0, groups])
             keys, events, columns[KEY] = batch.keys, batch.events.take(cited), batch.groups[col.KEY, groups]
-        if len(silent := np.flatnonzero(is_silent)):
-            last_keys, last_events = self._last_matches(out[:, silent])
-            numbers = np.arange(len(silent))
-            columns[KEY, silent], columns[EVENT, silent] = len(keys) + numbers, events.size + numbers
+        if len(timed := np.flatnonzero(is_timed)):
+            last_keys, last_events = self._last_matches(out[:, timed])
+            numbers = np.arange(len(timed))
+            columns[KEY, timed], columns[EVENT, timed] = len(keys) + numbers, events.size + numbers
             keys, events = ByteRows.concatenate([keys, last_keys]), AlertEvents.concatenate([events, last_events])
         ranks = columns[CAUSE] * len(subscriptions) + columns[SUBSCRIPTION]
         if self._recipients:
@@ -154,19 +157,15 @@ class Output:
         subscriptions.extend(numbers)
 
     def _last_matches(self, out: Int64s) -> tuple[ByteRows, AlertEvents]:
-        """Return what some silences cite. For an expected key that is the start of the wait, at a unique position."""
-        keys, events = decode_last_matches([self._texts[text] for text in out[at.OUT_BLOB].tolist()])
+        """Return what silences and lapses cite. Without a match, that is the wait's start, at a unique position."""
+        texts = [self._texts[text] for text in out[at.OUT_BLOB].tolist()]
+        for row in np.flatnonzero(out[at.OUT_STATUS] == at.LAPSED).tolist():
+            texts[row] = encode_last_match(texts[row], 0, None, NO_ORIGIN)
+        keys, events = decode_last_matches(texts)
         for row in np.flatnonzero(events.columns[col.PARTITION] == NO_PARTITION).tolist():
             start, position = out[at.OUT_WAIT_START, row], out[at.OUT_INCIDENT, row] >> 1 & (1 << _POSITION_BITS) - 1
             events.columns[[col.TIME, col.TIMESTAMP, col.OFFSET], row] = start, start, position
         return keys, events
-
-
-def _are_unmatched(roles: Int64s, subscriptions: Sequence[Definition], numbers: Int64s) -> npt.NDArray[np.bool_]:
-    """Return which alerts cite an event that matches neither filter. In a scope, it arrives as a match of ``until``."""
-    only_scope = np.array([bool(one.scope) and not compile_policy(one.policy).options.until for one in subscriptions])
-    are_unmatched: npt.NDArray[np.bool_] = (roles == col.OBSERVED) | ((roles == col.UNTIL) & only_scope[numbers])
-    return are_unmatched
 
 
 def list_incidents(

@@ -17,11 +17,17 @@ from tocsin.index.alerts.batch import AlertBatch
 from tocsin.index.alerts.builder import Group, batch_of
 from tocsin.index.alerts.compaction import ROOMY_SHARE, SPARE_WORDS, allocate, compact, used_bytes, with_places
 from tocsin.index.alerts.definitions import DEFINED_COLUMNS, Definition, compile_policy, defined_row, keeps_state
-from tocsin.index.alerts.edits import affects_entries, expected_keys, postpone_deadlines, revise_entries
+from tocsin.index.alerts.edits import (
+    affects_entries,
+    expected_keys,
+    limit_deadlines,
+    postpone_deadlines,
+    revise_entries,
+)
 from tocsin.index.alerts.firings import Firings, OpenIncident, Output, list_incidents
 from tocsin.index.alerts.kernels import apply_steps, fire_timers
-from tocsin.index.alerts.keys import bounded_keys
-from tocsin.index.alerts.last_match import NO_PARTITION, encode_last_match, events_of
+from tocsin.index.alerts.last_match import NO_ORIGIN, encode_last_match, events_of
+from tocsin.index.alerts.presence import NameTable
 from tocsin.index.alerts.recipients import Recipients, changes_recipient
 from tocsin.index.alerts.steps import Groups, unpack_steps
 from tocsin.index.alerts.stored_state import StoredState, decode_state, encode_state
@@ -32,11 +38,10 @@ from tocsin.schemas.alerts import DEFAULT_MEMORY_BYTES
 from tocsin.schemas.semantics.reference.alert_oracle import DEFAULT_GRACE
 
 _STATISTICS = [at.KEYS, at.ALERTS, at.SUPPRESSED, at.EVICTED, at.LATE, at.UNRELATED, at.IGNORED]
-_NO_ORIGIN = "", NO_PARTITION, -1, None
 
 
 class Totals(NamedTuple):
-    """The suppressed matches, evicted entries, late events, runs that an unrelated event ended, and ignored matches.
+    """The suppressed matches, evicted entries, late events and ignored matches.
 
     Only differences are meaningful. ``late_before`` is the time that made the last late event late.
     """
@@ -44,7 +49,6 @@ class Totals(NamedTuple):
     suppressed: int
     evicted: int
     late: int
-    unrelated: int
     late_before: int
     ignored: int
 
@@ -59,11 +63,15 @@ class AlertState:
     ----------
     waiting_from
         The earliest place in the log of the events that have yet to be passed to `process`, if any precede an edit.
+    last_evicted
+        The ids of the subscriptions that lost keys in the latest eviction, from the most keys down.
     """
 
     def __init__(self, memory_bytes: int = DEFAULT_MEMORY_BYTES, grace: int = DEFAULT_GRACE) -> None:
         self.waiting_from = at.NOWHERE
+        self.last_evicted: list[bytes] = []
         self._recipients = Recipients()
+        self._names = NameTable()
         self._edits_until_review = 0
         self._slots: dict[bytes, int] = {}
         self._definitions: list[Definition | None] = []
@@ -130,19 +138,19 @@ class AlertState:
     @property
     def totals(self) -> Totals:
         """What the policies have ignored."""
-        counted = [at.ALL_SUPPRESSED, at.ALL_LATE, at.ALL_UNRELATED, at.LATE_BEFORE, at.ALL_IGNORED]
+        counted = [at.ALL_SUPPRESSED, at.ALL_LATE, at.LATE_BEFORE, at.ALL_IGNORED]
         suppressed, *others = self._tables.counters[counted].tolist()
         return Totals(suppressed, self._evicted, *others)
 
     def last_ignoring(self) -> list[Definition | None]:
-        """Return the subscriptions of the last late event, run that an unrelated event ended, and ignored match."""
-        slots = self._tables.counters[[at.LATE_SLOT, at.UNRELATED_SLOT, at.IGNORED_SLOT]]
+        """Return the subscriptions of the last late event and of the last ignored match."""
+        slots = self._tables.counters[[at.LATE_SLOT, at.IGNORED_SLOT]]
         return [self._definitions[slot] for slot in slots]
 
     def all_statistics(self) -> tuple[list[Definition | None], Int64s]:
         """Return a copy of each slot's subscription, and a row with the numbers of a ``tocsin.AlertCount``."""
         rules = self._tables.rules[: len(self._definitions)]
-        rows, ignores = rules[:, _STATISTICS], np.isin(rules[:, at.KIND], (at.ADDS_AMOUNTS, at.COMPARES_VALUES))
+        rows, ignores = rules[:, _STATISTICS], rules[:, at.KIND] != at.FOLLOWS_RUNS
         rows[ignores, -2], rows[~ignores, -1] = 0, 0  # the last two share a column
         return list(self._definitions), rows
 
@@ -224,15 +232,16 @@ class AlertState:
             counters[at.LIMIT_BYTES] = memory_bytes
             self._compact()
 
-    def set_back(self, clock: int) -> None:
-        """Move the clock back."""
-        self._tables.counters[[at.CLOCK, at.NOW, at.NEXT_COMPACTION]] = clock
+    def set_back(self, now: int, grace: int) -> None:
+        """Move the clock back, with the deadlines that count from it."""
+        self._tables.counters[[at.CLOCK, at.NOW, at.NEXT_COMPACTION]] = now - grace
+        if self._tables.counters[at.RULES] >= at.LAG_RULES:
+            limit_deadlines(self._tables, now)
 
     def process(self, batch: AlertBatch, order: Int64s | None = None) -> Iterator[Firings]:
         """Apply the events in ``order``, by default all, and yield their alerts. Exhaust the iterator."""
         order = np.arange(batch.events.size) if order is None else order
-        stored_keys = bounded_keys(batch.keys, batch.short_keys)
-        groups = Groups.of(batch.groups, batch.events.columns, batch.digests, batch.data, stored_keys)
+        groups = Groups.of(batch)
         first = int(self._tables.counters[at.EVENTS])
         groups.sequence[order] = first + np.arange(len(order))
         self._tables.counters[at.EVENTS] += len(order)
@@ -252,7 +261,7 @@ class AlertState:
             yield from output.firings(self._definitions, batch, causes)
 
     def advance(self, clock: int) -> Iterator[Firings]:
-        """Move the clock forward, and yield the silences that are due, by deadline. Exhaust the iterator."""
+        """Move the clock forward, and yield the silences and lapses that are due, by deadline. Exhaust the iterator."""
         counters = self._tables.counters
         counters[at.CLOCK] = max(counters[at.CLOCK], clock)
         counters[at.NOW] = max(counters[at.NOW], clock)
@@ -283,6 +292,7 @@ class AlertState:
         state._definitions = [definition and _with_shared_policy(definition) for definition in definitions]
         state._slots = {found.id: slot for slot, found in enumerate(definitions) if found is not None}
         state._has_unstarted = True
+        state._store_names(state._slots.values())
         return state
 
     def _keep_recipients(self, versions: Mapping[int, tuple[Definition | None, Definition]], since: int) -> None:
@@ -322,15 +332,26 @@ class AlertState:
                 rules[slot, at.IS_RESUMING] |= is_resumed
             if old is not None and affects_entries(old, new) and rules[slot, at.KEYS]:
                 edits[slot] = old, new
+        self._store_names(versions)
         if edits and self._tables.counters[at.RULES] != at.FIRST_RULES:
             revise_entries(self._tables, edits)
 
+    def _store_names(self, slots: Iterable[int]) -> None:
+        """Give the kernels the names that these subscriptions need. Unused sets are dropped once they dominate."""
+        if len(self._names) > 2 * len(self._slots) + 100:
+            self._names, slots = NameTable(), self._slots.values()
+        known, slots = len(self._names), list(slots)
+        needed = (cast(Definition, self._definitions[slot]).needed for slot in slots)
+        self._tables.rules[slots, at.NEEDED] = [self._names.add(one) if isinstance(one, bytes) else 0 for one in needed]
+        if known == 1 or len(self._names) > known:
+            self._tables = self._tables._replace(names=self._names.to_array())
+
     def _expect(self, definition: Definition, time: int) -> None:
         groups = [
-            Group(col.EXPECTED, key, [definition.id], [0], encode_last_match(key, 0, None, _NO_ORIGIN))
+            Group(col.EXPECTED, key, [definition.id], [0], encode_last_match(key, 0, None, NO_ORIGIN))
             for key in expected_keys(definition)
         ]
-        events = events_of([(time, None, _NO_ORIGIN)])
+        events = events_of([(time, None, NO_ORIGIN)])
         events.columns[col.LOGGED] = at.NOWHERE
         for _ in self.process(batch_of(events, [groups])):
             raise AssertionError("expecting a key causes no alert")
@@ -352,9 +373,11 @@ class AlertState:
         return slot
 
     def _compact(self) -> None:
-        before = self._tables.rules[:, at.EVICTED].sum()
+        before = self._tables.rules[:, at.EVICTED].copy()
         self._tables = compact(self._tables)
-        self._evicted += int(self._tables.rules[:, at.EVICTED].sum() - before)
+        if len(slots := np.flatnonzero(lost := self._tables.rules[:, at.EVICTED] - before)):
+            self._evicted += int(lost.sum())
+            self.last_evicted = [cast(Definition, self._definitions[n]).id for n in slots[np.argsort(-lost[slots])]]
         self._tables.rules[self._removed] = 0
         self._has_unstarted |= bool(self._tables.rules[:, at.IS_STARTING].any())
         self._free, self._removed = self._free + self._removed, []

@@ -18,6 +18,7 @@ MIN_MEMBERS = 64
 """In smaller groups, prefetching the next events' entries matters more."""
 
 _STEADY = at.OPEN | at.HAS_NOTIFIED
+_DECIDING = _STEADY | at.IS_LAPSING
 
 
 @kernel
@@ -28,13 +29,14 @@ def continue_runs(groups: Groups, steps: Int64s, start: Int, tables: Tables) -> 
     key, event = groups.columns[col.KEY, group], groups.owner[group]
     low, high, sequence = groups.digests[key, 0], groups.digests[key, 1], groups.sequence[event]
     time, logged, clock = groups.events[col.TIME, event], groups.events[col.LOGGED, event], counters[at.CLOCK]
-    newest_allowed, processed = time + counters[at.GRACE], max(time, counters[at.NOW])
+    newest_allowed = time if groups.events[col.HAS_JOBS_TIME, event] else time + counters[at.GRACE]
+    processed = max(time, counters[at.NOW])
     for step in range(start, len(steps)):
         if steps[step, GROUP] != group:
             break
         slot = steps[step, SLOT]
         entry = find_entry(slot, low, high, buckets, entries)
-        if entry == NONE or entries[entry, at.FLAGS] & _STEADY != _STEADY or entries[entry, at.BLOB] == NONE:
+        if entry == NONE or entries[entry, at.FLAGS] & _DECIDING != _STEADY or entries[entry, at.BLOB] == NONE:
             break
         if entries[entry, at.NEWEST] > newest_allowed or entries[entry, at.EXPIRES] <= clock:
             break

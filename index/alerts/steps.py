@@ -8,7 +8,9 @@ from typing import NamedTuple
 import numpy as np
 
 from tocsin.index.alerts import columns as col
+from tocsin.index.alerts.batch import AlertBatch
 from tocsin.index.alerts.columns import WORD_BITS
+from tocsin.index.alerts.keys import bounded_keys
 from tocsin.index.alerts.layout import NONE
 from tocsin.index.primitives.columns.byte_rows import ByteRows
 from tocsin.index.primitives.columns.slices import starts_of
@@ -34,6 +36,8 @@ class Groups(NamedTuple):
         Each group's event, and each event's sequence number.
     data, data_offsets, keys, key_offsets
         Each group's data, and each key in the form in which it is stored.
+    names, name_offsets
+        The batch's name sets.
     """
 
     columns: Int64s
@@ -45,14 +49,20 @@ class Groups(NamedTuple):
     data_offsets: Int64s
     keys: UInt8s
     key_offsets: Int64s
+    names: UInt8s
+    name_offsets: Int64s
 
     @classmethod
-    def of(cls, columns: Int64s, events: Int64s, digests: Int64s, data: ByteRows, keys: ByteRows) -> Groups:
+    def of(cls, batch: AlertBatch) -> Groups:
         """Bundle a batch's tables. The caller fills in ``sequence``."""
-        count = events.shape[1]
+        events, count = batch.events.columns, batch.events.size
         owner, sequence = np.arange(count).repeat(events[col.GROUPS]), np.empty(count, np.int64)
-        texts = data.data, data.offsets.view(np.int64), keys.data, keys.offsets.view(np.int64)
-        return cls(columns, events, digests, owner, sequence, *texts)
+        data, keys, names = map(_arrays_of, (batch.data, bounded_keys(batch.keys, batch.short_keys), batch.name_sets))
+        return cls(batch.groups, events, batch.digests, owner, sequence, *data, *keys, *names)
+
+
+def _arrays_of(texts: ByteRows) -> tuple[UInt8s, Int64s]:
+    return texts.data, texts.offsets.view(np.int64)
 
 
 def unpack_steps(groups: Groups, words: Int64s, slots: Int64s, scores: Int64s, order: Int64s) -> Iterator[Int64s]:

@@ -31,6 +31,17 @@ def rebuild_timers(tables: Tables) -> None:
             and not tables.rules[tables.entries[entry, at.SLOT], at.IS_PAUSED]
         ):
             push_timer(deadline_of(entry, tables), entry, tables)
+        tables.entries[entry, at.FLAGS] &= ~at.IS_TIMED
+        if tables.entries[entry, at.FLAGS] & at.IS_LAPSING:
+            time_lapse(entry, tables)
+
+
+@inlined
+def time_lapse(entry: Int, tables: Tables) -> None:
+    """Give a lapsing run an item in the heap, unless an earlier one is still there."""
+    if not tables.entries[entry, at.FLAGS] & at.IS_TIMED:
+        tables.entries[entry, at.FLAGS] |= at.IS_TIMED
+        push_timer(tables.waits[entry, at.LAPSES], entry, tables)
 
 
 @inlined
@@ -63,7 +74,9 @@ def find_or_add(slot: Int, low: Int, high: Int, tables: Tables) -> Int:
         entries[entry, at.NEXT_RUN], entries[entry, at.FLAGS] = NONE, 0
     elif not has_expired(entry, tables):
         return entry
-    entries[entry, at.FLAGS] &= at.IS_LINKED
+    elif tables.waits[entry, at.LAG] or tables.waits[entry, at.LAPSES]:
+        tables.waits[entry, at.LAG] = tables.waits[entry, at.LAPSES] = 0
+    entries[entry, at.FLAGS] &= at.LISTED
     entries[entry, at.STARTED], entries[entry, at.INCIDENT], entries[entry, at.BLOB] = 0, 0, NONE
     entries[entry, at.NEWEST] = entries[entry, at.EXPIRES] = entries[entry, at.NOTIFIED] = NEVER
     return entry

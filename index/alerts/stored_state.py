@@ -10,7 +10,7 @@ import numpy as np
 import numpy.typing as npt
 
 from tocsin.index.alerts import layout as at
-from tocsin.index.alerts.compaction import allocate, with_places
+from tocsin.index.alerts.compaction import allocate, find_waits, with_places
 from tocsin.index.alerts.definitions import Definition
 from tocsin.index.alerts.recipients import Recipients, Version
 from tocsin.index.alerts.storage import link_entries
@@ -45,6 +45,8 @@ def encode_state(state: StoredState) -> dict[str, npt.NDArray[Any]]:
         "arena": tables.arena[: tables.counters[at.WORDS]],
         "definitions": np.frombuffer(msgspec.msgpack.encode(slots), np.uint8),
     }
+    if len(waiting := find_waits(tables, np.arange(keys), tables.entries[:keys, at.SLOT])):
+        arrays["waits"] = np.column_stack([waiting, tables.waits[waiting]]).ravel()
     if state.recipients:
         arrays["recipients"] = np.frombuffer(msgspec.msgpack.encode(dict(state.recipients)), np.uint8)
         arrays["places"] = tables.places[:keys]
@@ -63,7 +65,7 @@ def decode_state(arrays: Mapping[str, Any]) -> StoredState:
     if not is_first_format:
         check_format(arrays["format"])
     expected = _ARRAYS | _RECIPIENT_ARRAYS if "recipients" in arrays else _ARRAYS
-    if different := sorted((arrays.keys() - {"format"}) ^ expected):
+    if different := sorted((arrays.keys() - {"format", "waits"}) ^ expected):
         raise _unknown_state(f"differs in the array {different[0]!r:.40} from those that this release writes")
     counters, rules, entries, arena = (
         np.frombuffer(arrays[name], "<i8") for name in ("counters", "rules", "entries", "arena")
@@ -83,6 +85,8 @@ def decode_state(arrays: Mapping[str, Any]) -> StoredState:
     tables = allocate(rules.reshape(-1, at.RULE_COLUMNS).copy(), counters)
     tables.entries[: tables.counters[at.ENTRIES]] = entries.reshape(-1, at.ENTRY_COLUMNS)
     tables.arena[: len(arena)] = arena
+    waits = np.frombuffer(arrays.get("waits", b""), "<i8").reshape(-1, 1 + at.WAIT_COLUMNS)
+    tables.waits[waits[:, 0]] = waits[:, 1:]
     link_entries(tables)
     if recipients:
         tables = with_places(tables, np.frombuffer(arrays["places"], "<i8"))

@@ -50,7 +50,6 @@ def upgrade_events(message: bytes) -> AlertBatch:
         bodies=ByteRows.of([event.body or b"" for event in old]),
         headers=ByteRows.of([event.headers or b"" for event in old]),
     )
-    events.columns[col.PRESENT] = -1
     return batch_of(events, list(map(_upgrade_groups, old)))
 
 

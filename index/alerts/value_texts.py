@@ -55,16 +55,6 @@ def write_texts(block: BlockArrays, terms: Int64s, text: UInt8s, offsets: Int64s
         offsets[place + 1] = end
 
 
-@kernel
-def combine_masks(block: BlockArrays, masks: Int64s, combined: Int64s) -> None:
-    """Give each event the union of the masks of its attributes."""
-    for event in range(len(combined)):
-        mask = 0
-        for entry in range(block.offsets[event], block.offsets[event + 1]):
-            mask |= masks[block.term_attribute[block.term[entry]]]
-        combined[event] = mask
-
-
 @inlined
 def read_word(data: UInt8s, start: Int) -> Int:
     """Return eight bytes as a little-endian integer."""

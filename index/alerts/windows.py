@@ -1,11 +1,13 @@
-"""Kernels for the window of a ``count`` policy: a blob of (value, time) pairs in order of time."""
+"""Kernels for the window of a ``count`` policy or of a cap: a blob of (value, time) pairs in order of time."""
 
 from __future__ import annotations
 
+import numpy as np
+
 from tocsin.index.alerts import layout as at
 from tocsin.index.alerts.layout import BLOB_HEADER, NEVER, NONE, Tables
-from tocsin.index.alerts.storage import allocate_blob, is_blob_empty
-from tocsin.index.primitives.jit.annotations import Int, Int64s
+from tocsin.index.alerts.storage import allocate_blob, find_or_add, is_blob_empty
+from tocsin.index.primitives.jit.annotations import Bool, Int, Int64s
 from tocsin.index.primitives.jit.kernel import inlined, kernel
 
 
@@ -44,10 +46,35 @@ def trim_window(blob: Int, within: Int, arena: Int64s) -> Int:
     first, length, dropped = blob + BLOB_HEADER, arena[blob + 1], 0
     while arena[first + dropped + 1] <= arena[first + length - 1] - within:  # the newest pair ends the loop
         dropped += 2
-    for word in range(first, first + length - dropped if dropped else first):
-        arena[word] = arena[word + dropped]
-    arena[blob + 1] = length - dropped
+    _drop_oldest(dropped, blob, arena)
     return (length - dropped) // 2
+
+
+@kernel
+def admit_alert(slot: Int, time: Int, sequence: Int, tables: Tables) -> Bool:
+    """Return whether a subscription's cap has room for an alert, and take it if so."""
+    entries, arena, rules, keys = tables.entries, tables.arena, tables.rules, tables.rules[slot, at.KEYS]
+    entry = find_or_add(slot, np.int64(at.CAP_KEY), np.int64(at.CAP_KEY), tables)
+    rules[slot, at.KEYS] = keys  # a cap is no key
+    entries[entry, at.TOUCHED] = sequence
+    blob, moment = entries[entry, at.BLOB], max(time, tables.counters[at.CLOCK])
+    if blob != NONE and arena[blob + 1] >= 2 * rules[slot, at.COUNT]:
+        excess = arena[blob + 1] - 2 * rules[slot, at.COUNT]  # an edit can lower the cap
+        if arena[blob + BLOB_HEADER + excess + 1] > moment - rules[slot, at.WITHIN]:
+            return False
+        _drop_oldest(excess, blob, arena)
+    add_to_window(sequence, moment, entry, tables)
+    expires = max(time, tables.counters[at.NOW]) + rules[slot, at.WITHIN] + rules[slot, at.LIFETIME]
+    entries[entry, at.EXPIRES] = max(entries[entry, at.EXPIRES], expires)
+    return True
+
+
+@inlined
+def _drop_oldest(words: Int, blob: Int, arena: Int64s) -> None:
+    first, left = blob + BLOB_HEADER, arena[blob + 1] - words
+    for word in range(first, first + left if words else first):
+        arena[word] = arena[word + words]
+    arena[blob + 1] = left
 
 
 @inlined

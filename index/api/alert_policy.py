@@ -32,6 +32,7 @@ AlertPolicy = TypedDict(
         "expect": bool | Sequence[Mapping[str, Any]],
         "resolved": bool,
         "epoch": str,
+        "at_most": int,
     },
     total=False,
 )

@@ -8,19 +8,19 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from functools import partial
-from itertools import islice
+from itertools import islice, repeat
 from typing import Any, Final
 
 import pyarrow as pa
 
 from tocsin.index.api.column_names import require_distinct
 from tocsin.index.api.invalid_text import InvalidText, describe_invalid_name
-from tocsin.schemas.codecs.scalars import bytes_value, exact_integer, timestamp_value
+from tocsin.index.api.pandas_maps import map_key
+from tocsin.schemas.codecs.scalars import bytes_value, date_value, exact_integer, timestamp_value
 from tocsin.schemas.errors import TocsinError
 from tocsin.schemas.functions.numerals import shortest_decimal
 
 _DIGITS: Final = {"s": 0, "ms": 3, "us": 6, "ns": 9}
-_DAY: Final = 86_400_000_000
 _BINARY: Final = (pa.binary(), pa.large_binary(), pa.binary_view())
 _INDIRECT: Final = (pa.DictionaryScalar, pa.UnionScalar, pa.RunEndEncodedScalar)
 
@@ -105,7 +105,7 @@ def _temporal_values(array: pa.Array) -> list[Any]:
     kind = array.type
     if pa.types.is_date(kind):
         days = array.cast(pa.date32(), safe=False).view(pa.int32())
-        return _each(days, lambda day: timestamp_value(day * _DAY)[:10])
+        return _each(days, date_value)
     if pa.types.is_time(kind):
         return _convert(array.cast(pa.time64("us"), safe=False).to_pylist(), str)
     if pa.types.is_interval(kind):
@@ -115,14 +115,14 @@ def _temporal_values(array: pa.Array) -> list[Any]:
     digits = _DIGITS[kind.unit]
     if pa.types.is_duration(kind):
         return _each(array.view(pa.int64()), lambda ticks: ticks / 10**digits)
-    return _each(array.view(pa.int64()), lambda ticks: _timestamp(ticks * 10 ** (9 - digits)))
+    return _each(array.view(pa.int64()), lambda ticks: _timestamp(ticks * 10 ** (9 - digits), kind.tz is None))
 
 
-def _timestamp(nanoseconds: int) -> str:
+def _timestamp(nanoseconds: int, is_local: bool) -> str:
     """Format a time with nine, six or no fractional digits."""
     if nanoseconds % 1000:
-        return timestamp_value(nanoseconds, 9)
-    return timestamp_value(nanoseconds // 1000).replace(".000000Z", "Z")
+        return timestamp_value(nanoseconds, 9, is_local)
+    return timestamp_value(nanoseconds // 1000, 6, is_local).replace(".000000", "")
 
 
 def _interval(span: Any) -> dict[str, float]:
@@ -133,7 +133,7 @@ def _map(entries: list[dict[str, Any]]) -> dict[str, Any] | InvalidText:
     pairs = [entry.values() for entry in entries]
     if any(isinstance(key, InvalidText) for key, _ in pairs):
         return InvalidText()
-    return {str(key).lower() if isinstance(key, bool) else str(key): item for key, item in pairs}
+    return {map_key(key): item for key, item in pairs}
 
 
 def _field_names(kind: pa.StructType) -> list[str]:
@@ -145,7 +145,7 @@ def _field_names(kind: pa.StructType) -> list[str]:
 
 def _objects(names: Sequence[str], columns: Sequence[list[Any]], count: int) -> list[dict[str, Any]]:
     rows = zip(*columns, strict=True) if columns else [()] * count
-    return [dict(zip(names, cells, strict=True)) for cells in rows]
+    return list(map(dict, map(zip, repeat(names), rows)))
 
 
 def _each(array: pa.Array, function: Callable[[Any], Any]) -> list[Any]:

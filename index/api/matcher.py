@@ -18,9 +18,10 @@ import numpy as np
 from tocsin.index.api import conversion
 from tocsin.index.api.alerting import MatcherAlerts, find_incidents
 from tocsin.index.api.arguments import check_type
-from tocsin.index.api.batches import match_texts, report_errors, to_texts
+from tocsin.index.api.batches import match_texts, report_errors
 from tocsin.index.api.compile_notice import report_first_compilation
 from tocsin.index.api.conversion import EventInput
+from tocsin.index.api.event_times import to_times
 from tocsin.index.api.packing import pack, unpack, without_attributes
 from tocsin.index.api.persistence import IndexLoader
 from tocsin.index.api.results import Alert, Explanation, Incident, Match
@@ -32,7 +33,7 @@ from tocsin.index.segments.storage.directory import AnyPath
 from tocsin.index.tools.explain.explanation import explain
 from tocsin.schemas.alerts import DEFAULT_GRACE_SECONDS, DEFAULT_MEMORY_BYTES
 from tocsin.schemas.codecs.event_ranking import Seed, to_ranking, to_rankings
-from tocsin.schemas.errors import TocsinError, ValidationError
+from tocsin.schemas.errors import ValidationError
 from tocsin.schemas.limits import DEFAULT_LIMITS, Limits
 from tocsin.schemas.state_errors import NotFoundError
 
@@ -85,7 +86,7 @@ class Matcher(SearchableSet):
         Raises
         ------
         TocsinError
-            The directory has no index, or a file of the index is damaged.
+            The directory has no index, a file is damaged, or a subscription needs the missing extra ``stem``.
         """
         matcher = cls(limits=limits)
         matcher._loader = IndexLoader(directory)
@@ -158,7 +159,9 @@ class Matcher(SearchableSet):
         options = _ALL_MATCHES
         if top is not None or group_by is not None or group_limit is not None or seed is not None:
             options = self._to_options(top, group_by, group_limit, seed, 1)
-        if not self._index.poll_kernels() and (outcome := self._match_while_compiling([text], microseconds, options)):
+        if not self._index.poll_kernels() and (
+            outcome := self._match_while_compiling([text], np.array([microseconds]), options)
+        ):
             (matches,), errors = outcome
             if errors:
                 raise errors[0]
@@ -171,7 +174,7 @@ class Matcher(SearchableSet):
         events: Iterable[EventInput] | Table,
         *,
         top: int | None = None,
-        time: datetime | None = None,
+        time: datetime | Iterable[datetime] | None = None,
         on_error: Callable[[int, ValidationError], object] | None = None,
         group_by: str | None = None,
         group_limit: int | None = None,
@@ -182,7 +185,8 @@ class Matcher(SearchableSet):
         Parameters
         ----------
         events, top, time, group_by, group_limit, seed
-            As in `match`. ``events`` can also be a pandas or Arrow table, and ``seed`` can list one seed per event.
+            As in `match`. ``events`` can also be a pandas, Polars or Arrow table. ``time`` and ``seed`` can also be a
+            list or column with one value per event.
         on_error
             Called with the position and the error of each invalid event, which then has no matches.
 
@@ -198,19 +202,22 @@ class Matcher(SearchableSet):
         >>> matcher.match_many([{"delay": 75}, {"delay": 5}])
         [[Match(id='late', score=0.0, labels={})], []]
         """
-        microseconds, (texts, errors) = conversion.to_microseconds(time), to_texts(events, self._find_readers)
-        options = self._to_options(top, group_by, group_limit, seed, len(texts))
-        outcome = self._match_while_compiling(texts, microseconds, options)
-        with delay_fork():
-            times, stops = np.full(len(texts), microseconds), on_error is None
-            matches, rejected = outcome or match_texts(self._current(texts), texts, times, options, stops)
-        report_errors(rejected | errors, on_error)
+        given = self._read_events(events)
+        times = to_times("time", time, len(given.texts))
+        options = self._to_options(top, group_by, group_limit, seed, len(times))
+        if (outcome := self._match_while_compiling(given.texts, times, options)) is None:
+            with delay_fork():
+                search = self._current(given.texts)
+                given.complete_for(search.snapshot)
+                outcome = match_texts(search, given.texts, times, options, stops=on_error is None)
+        matches, rejected = outcome
+        report_errors(rejected | given.errors, on_error)
         return matches
 
     def notify(
         self,
         events: Iterable[EventInput] | Table,
-        times: Iterable[datetime] | None = None,
+        times: datetime | Iterable[datetime] | None = None,
         *,
         top: int | None = None,
         on_error: Callable[[int, ValidationError], object] | None = None,
@@ -228,7 +235,7 @@ class Matcher(SearchableSet):
         events, top, on_error, group_by, group_limit, seed
             As in `match_many`.
         times
-            The time of each event; by default now.
+            As ``time`` in `match_many`.
 
         Raises
         ------
@@ -242,24 +249,22 @@ class Matcher(SearchableSet):
         >>> [len(alerts) for alerts in matcher.notify([{"delay": 75}, {"delay": 90}])]
         [1, 0]
         """
-        texts, errors = to_texts(events, self._find_readers)
-        check_type("times", times, Iterable | None, "an iterable with one datetime per event")
-        now = conversion.to_microseconds(None)
-        micros = np.array([now] * len(texts) if times is None else [*map(conversion.to_microseconds, times)], np.int64)
-        if len(micros) != len(texts):
-            raise TocsinError(f"there are {len(texts):,} events and {len(micros):,} times; give one time per event")
-        options = self._to_options(top, group_by, group_limit, seed, len(texts))
-        (results, rejected), found = self._notify(texts, micros, options, on_error is None)
+        given = self._read_events(events)
+        microseconds = to_times("times", times, len(given.texts))
+        options = self._to_options(top, group_by, group_limit, seed, len(microseconds))
+        (results, rejected), found = self._notify(given, microseconds, options, on_error is None)
+        if group_by is not None:
+            found += self._alerts.check_groups(results, group_by, group_limit or 1)
         for warning in found:
             warnings.warn(warning, stacklevel=2)
-        report_errors(rejected | errors, on_error)
+        report_errors(rejected | given.errors, on_error)
         return results
 
     def advance(self, time: datetime | None = None) -> list[Alert]:
-        """Move the alert clock forward to ``time``, by default now, and return the silences that are due by then.
+        """Move the alert clock forward to ``time``, by default now, and return the silences and lapses that are due.
 
         The caller vouches that `notify` has seen all earlier events. The clock also lets unneeded state expire.
-        The silences are sorted by time. Those with equal times are in no particular order.
+        The alerts are sorted by deadline. Those with equal deadlines are in no particular order.
         """
         clock = conversion.to_microseconds(time)
         with self._current_alerts():
@@ -285,7 +290,9 @@ class Matcher(SearchableSet):
         group_limit: int | None = None,
         seed: Seed | None = None,
     ) -> Explanation:
-        """Return why a subscription does or does not match an event, and its place in the result of `match`.
+        """Return why a subscription does or does not match an event, and its place in the result of `notify`.
+
+        A subscription with an alert policy neither takes nor loses a place.
 
         Raises
         ------
@@ -308,9 +315,10 @@ class Matcher(SearchableSet):
             record = conversion.to_event_record(event, conversion.to_microseconds(time), self._limits)
             summary = conversion.summarise_explanation(explain(subscription, record))
         ranking, limit = record.ranking.with_defaults(to_ranking(group_by, group_limit, seed)), record.top or limit
-        if summary.score is None or not (limit or ranking):
+        if summary.score is None or subscription.alert is not None or not (limit or ranking):
             return summary
-        result = self.match(event, top=top, time=time, group_by=group_by, group_limit=group_limit, seed=seed)
+        texts, times = self._read_events([event]).texts, np.array([record.time], np.int64)
+        (result,), _ = self._match_without_policies(texts, times, self._to_options(top, group_by, group_limit, seed, 1))
         place = conversion.find_place(Match(id, summary.score, subscription.labels), result, limit, ranking)
         return msgspec.structs.replace(summary, rank=place.rank, displaced_by=place.displaced_by)
 

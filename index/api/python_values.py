@@ -14,6 +14,7 @@ from decimal import Context, Decimal
 from enum import Enum
 from fractions import Fraction
 from ipaddress import IPv4Address, IPv4Network, IPv6Address, IPv6Network
+from math import isfinite
 from pathlib import PurePath
 from typing import Any, Final
 from uuid import UUID
@@ -24,22 +25,20 @@ import numpy as np
 from tocsin.index.api.column_names import require_distinct
 from tocsin.index.api.invalid_text import PROBLEM, InvalidText
 from tocsin.index.api.tables import is_table, list_cells
-from tocsin.schemas.codecs.scalars import exact_integer
+from tocsin.schemas.codecs.flatten import finite_value
+from tocsin.schemas.codecs.scalars import bytes_value, exact_integer
 from tocsin.schemas.errors import TocsinError
 from tocsin.schemas.functions.numerals import shortest_decimal
 
 ENCODING_ERRORS: Final = (TypeError, ValueError, RecursionError, TocsinError)
 
-_NATIVE: Final = frozenset(
-    {str, int, float, bool, type(None), bytes, bytearray, memoryview, date, datetime, time, UUID}
-)
-"""The scalar types that msgspec writes as the table demands."""
+_NATIVE: Final = frozenset({str, int, bool, type(None), date, datetime, time, UUID})
+"""The scalar types that msgspec writes as the table demands. It would write an infinity as null."""
 
 _BASE_TYPES: Final[tuple[tuple[type, Callable[[Any], object]], ...]] = (
     (str, str.__str__),
     (int, int.__int__),
     (float, float.__float__),
-    (bytes, bytes.__bytes__),
 )
 """The conversion of a subclass to its base. A constructor would call the subclass's method, which may give a label."""
 
@@ -56,15 +55,22 @@ def normalise(value: Any) -> Any:
     An encoder's hook cannot do this, because msgspec does not call it for durations, decimals and named tuples.
     """
     kind = type(value)
-    if kind is dict:
-        for member in value.values():  # the fastest check, because nearly every event of a matcher comes this way
-            if type(member) not in _NATIVE:
-                return {name: part if type(part) in _NATIVE else normalise(part) for name, part in value.items()}
-        return value
+    if kind is dict:  # nearly every event of a matcher comes this way, so it is copied only if a member changes
+        converted = value
+        for name, member in value.items():
+            if (kind := type(member)) in _NATIVE or (kind is float and isfinite(member)):
+                continue
+            if (part := normalise(member)) is not member:
+                converted = value.copy() if converted is value else converted
+                converted[name] = part
+        return converted
     if kind in _NATIVE:
         return value
+    if kind is float:
+        return finite_value(value)
     if kind is list:
-        return value if _NATIVE.issuperset(map(type, value)) else list(map(normalise, value))
+        is_plain = _NATIVE.issuperset(map(type, value)) or ({*map(type, value)} == {float} and isfinite(sum(value)))
+        return value if is_plain else list(map(normalise, value))
     if isinstance(value, Decimal) and value.is_finite():
         return exact_integer(value)  # msgspec keeps all digits of a fraction
     if (names := _field_names(value)) is not None:
@@ -155,7 +161,7 @@ def _convert(value: Any) -> Any:
 
 def _sort_key(value: Any) -> tuple[int, Any]:
     """Return a key that orders the results of `normalise`, whatever their types."""
-    if value is None or value != value:  # NaN becomes null
+    if value is None:
         return 0, 0
     if isinstance(value, int | float | Decimal):
         return 1 if isinstance(value, bool) else 2, value
@@ -165,7 +171,7 @@ def _sort_key(value: Any) -> tuple[int, Any]:
         value = {name: getattr(value, name, None) for name in names}
     if isinstance(value, dict):
         return 4, sorted((str(name), _sort_key(member)) for name, member in value.items())
-    return 5, str(bytes(value) if isinstance(value, memoryview) else value)
+    return 5, str(value)
 
 
 def _convert_scalar(value: Any) -> Any:
@@ -181,6 +187,8 @@ def _convert_scalar(value: Any) -> Any:
         return value.numerator if value.denominator == 1 else float(_DIVISION.divide(*value.as_integer_ratio()))
     if isinstance(value, IPv4Address | IPv6Address | IPv4Network | IPv6Network | PurePath):
         return str(value)
+    if isinstance(value, bytes | bytearray | memoryview):
+        return bytes_value(bytes(memoryview(value)))
     for base, copy_value in _BASE_TYPES:
         if isinstance(value, base):
             return copy_value(value)
@@ -197,13 +205,19 @@ def _convert_numpy(value: Any) -> Any:
     if isinstance(value, np.integer | np.bool_ | np.str_ | np.bytes_):
         return value.item()
     if isinstance(value, np.datetime64):
-        return None if np.isnat(value) else str(np.datetime_as_string(value, "us", "UTC"))
+        return None if np.isnat(value) else _format_datetime64(value)
     if isinstance(value, np.ndarray) and value.dtype.names and not value.ndim and np.ma.isMaskedArray(value):
         cells, mask = np.asarray(value), np.asarray(np.ma.getmaskarray(value))  # one masked cell would mask the row
         return {name: np.ma.MaskedArray(cells[name], mask[name]) for name in value.dtype.names}
     if isinstance(value, np.ndarray):
         return list(value) if value.ndim else None if value is np.ma.masked else value[()]
     return {name: value[name] for name in value.dtype.names} if value.dtype.names else NotImplemented
+
+
+def _format_datetime64(value: np.datetime64) -> str:
+    """Format a date as a date, and a time as `datetime` does. NumPy has no zones."""
+    is_date = np.datetime_data(value.dtype)[0] in ("Y", "M", "W", "D")
+    return str(np.datetime_as_string(value, "D" if is_date else "us")).removesuffix(".000000")
 
 
 def _convert_pandas(value: Any) -> Any:

@@ -55,7 +55,7 @@ class Alert(msgspec.Struct, JsonResult, frozen=True, eq=False, repr_omit_default
         ``firing``, ``silent`` or ``resolved``.
     time
         The time of the event that it cites. For ``silent`` that is the key's last match, or for an expected key
-        without one, the start of the wait.
+        without one, the start of the wait. A lapsed run has the start of its wait too.
     incident
         With ``on_change`` or ``silence``: an id that all alerts of one run or silence have in common. It is opaque, so
         it is not part of the alert's equality.

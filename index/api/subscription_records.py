@@ -5,11 +5,11 @@ from __future__ import annotations
 from codecs import BOM_UTF8
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import suppress
-from itertools import filterfalse
 from typing import Any, Final
 
 import numpy as np
 
+from tocsin.index.api.conversion import check_id_type
 from tocsin.index.api.invalid_text import PROBLEM, InvalidText
 from tocsin.index.api.tables import Table, is_table, iterate_rows, read_policy_cell
 from tocsin.schemas.codecs.json_syntax import parse
@@ -19,31 +19,44 @@ from tocsin.schemas.limits import NO_LIMITS
 
 _Pair = tuple[Any, dict[str, Any]]
 
+Rejected = list[tuple[str, ValidationError]]
+"""The id and the error of each invalid subscription. An id that cannot be read is empty."""
+
 LABEL_PREFIX: Final = "labels."
 
 NUMBER_FIELDS: Final = ("priority", "threshold")
 _FLAG_FIELDS: Final = ("paused", "strict")
 _OBJECT_FIELDS: Final = ("alert", "labels", "expression")
-_FLAGS: Final = {"true": True, "yes": True, "1": True, "false": False, "no": False, "0": False}
+_FLAGS: Final = dict.fromkeys(("true", "t", "yes", "1"), True) | dict.fromkeys(("false", "f", "no", "0"), False)
 
 
-def iterate_subscriptions(subscriptions: Iterable[Any] | Mapping[str, Any] | Table) -> Iterable[Any]:
+def iterate_subscriptions(
+    subscriptions: Iterable[Any] | Mapping[str, Any] | Table, rejected: Rejected | None = None
+) -> Iterable[Any]:
     """Return the items of a mapping or other iterable, with an ``(id, fields)`` pair for each row, record or line."""
     if isinstance(subscriptions, Mapping):
         return subscriptions.items()
-    rows: Iterable[Any] = iterate_rows(subscriptions)
-    return map(_row_pair, filterfalse(_is_blank, rows)) if is_table(subscriptions) else _record_pairs(rows)
+    return _read_all(iterate_rows(subscriptions), is_table(subscriptions), rejected)
 
 
 def read_fields(row: Mapping[Any, Any]) -> dict[str, Any]:
     """Return the fields of a JSON record for a row. An invalid cell is left for the validation to reject.
 
     Empty cells are omitted, ``labels.x`` becomes the label ``x``, and texts are read as their field's type.
+
+    Raises
+    ------
+    ValidationError
+        The cell ``scope`` is empty. Omitting it would show the subscription every tenant's events.
     """
+    if "scope" in row and (row["scope"] is None or _is_empty(row["scope"])):
+        owner = f" of {row['id']!r:.80}" if "id" in row else ""
+        message = f"the scope{owner} is empty; write a filter, or true for all events"
+        raise ValidationError("filter.empty", message, "$.scope")
     fields: dict[str, Any] = {}
     labels: dict[str, Any] = {}
     for name, cell in row.items():
-        if _is_empty(cell):
+        if _is_empty(cell) or (name == "scope" and means_all_events(cell)):
             continue
         if isinstance(name, str) and name.startswith(LABEL_PREFIX):
             labels[name.removeprefix(LABEL_PREFIX)] = cell
@@ -58,17 +71,29 @@ def read_fields(row: Mapping[Any, Any]) -> dict[str, Any]:
     return fields
 
 
-def _record_pairs(items: Iterable[Any]) -> Iterator[Any]:
+def means_all_events(scope: object) -> bool:
+    """Return whether a scope is the word ``true``, with which a user asks for none."""
+    return scope is True or (isinstance(scope, str) and scope.strip().lower() == "true")
+
+
+def _read_all(items: Iterable[Any], of_table: bool, rejected: Rejected | None) -> Iterator[Any]:
     for number, item in enumerate(items, 1):
-        if isinstance(item, str | bytes):
-            text = item.encode(errors="surrogatepass") if isinstance(item, str) else item
-            text = text.removeprefix(BOM_UTF8).strip()
-            if text:
-                yield _record_pair(_decode_line(text, number), number, dict) if text.startswith(b"{") else item
-        elif not isinstance(item, Mapping):
-            yield item
-        elif not _is_blank(item):
-            yield _record_pair(_repair_csv_row(item, number), number, read_fields)
+        try:
+            if isinstance(item, str | bytes):
+                text = item.encode(errors="surrogatepass") if isinstance(item, str) else item
+                text = text.removeprefix(BOM_UTF8).strip()
+                if text:
+                    yield _record_pair(_decode_line(text, number), number, dict) if text.startswith(b"{") else item
+            elif not isinstance(item, Mapping):
+                yield item
+            elif not _is_blank(item):
+                yield _row_pair(item) if of_table else _record_pair(_repair_csv_row(item, number), number, read_fields)
+        except (ValidationError, TypeError) as error:
+            if rejected is None:
+                raise
+            id_ = _to_text(item.get("id")) if isinstance(item, Mapping) else None
+            problem = error if isinstance(error, ValidationError) else ValidationError("subscription.type", str(error))
+            rejected.append((id_ if isinstance(id_, str) else "", problem))
 
 
 def _is_empty(cell: Any) -> bool:
@@ -84,7 +109,8 @@ def _is_blank(row: Mapping[Any, Any]) -> bool:
 def _repair_csv_row(row: Mapping[Any, Any], number: int) -> Mapping[Any, Any]:
     """`csv.DictReader` keeps a byte order mark in the first name, and lists surplus cells under None."""
     if None in row:
-        raise TocsinError(f"row {number:,} has more cells than the header; quote cells that contain the separator")
+        message = f"row {number:,} has more cells than the header; quote cells that contain the separator"
+        raise ValidationError("subscription.unknown_member", message)
     if not str(next(iter(row), "")).startswith("\ufeff"):
         return row
     return {name.removeprefix("\ufeff").strip('"'): cell for name, cell in row.items()}
@@ -104,8 +130,8 @@ def _row_pair(row: Mapping[str, Any]) -> _Pair:
 
 def _split_id(fields: dict[str, Any]) -> _Pair:
     if isinstance(fields.get("id"), InvalidText):
-        raise TocsinError(f"a cell of the column 'id' cannot be read: {PROBLEM}")
-    return _to_text(fields.pop("id", "")), fields
+        raise ValidationError("subscription.utf8", f"a cell of the column 'id' cannot be read: {PROBLEM}")
+    return check_id_type(_to_text(fields.pop("id", ""))), fields
 
 
 def _decode_line(text: bytes, number: int) -> Any:

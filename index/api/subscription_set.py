@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import threading
 import warnings
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from datetime import datetime
 from typing import Any
 
@@ -13,11 +13,12 @@ import msgspec
 from tocsin.index.api import conversion
 from tocsin.index.api.alert_policy import AlertPolicy
 from tocsin.index.api.alerting import MatcherAlerts
-from tocsin.index.api.arguments import check_limits, check_type
+from tocsin.index.api.arguments import check_limits, check_type, wrong_type
 from tocsin.index.api.conversion import SubscriptionInput, SubscriptionInputs
 from tocsin.index.api.persistence import IndexLoader, save_index
 from tocsin.index.api.results import Subscription
 from tocsin.index.api.subscription_batch import SubscriptionBatch
+from tocsin.index.api.subscription_records import Rejected
 from tocsin.index.api.suspect_columns import Readers
 from tocsin.index.engines.registry import engine_named
 from tocsin.index.primitives.jit.compilation import await_kernels
@@ -29,6 +30,7 @@ from tocsin.index.updates.memory.listing import MAX_KNOWN_LABELS, Selection
 from tocsin.index.updates.memory.memory_index import MemoryIndex, Rejection
 from tocsin.schemas import records
 from tocsin.schemas.errors import TocsinError, ValidationError
+from tocsin.schemas.functions import stems
 from tocsin.schemas.functions.texts import analyser
 from tocsin.schemas.imports.bool_queries import AmbiguousQueryWarning
 from tocsin.schemas.limits import Limits
@@ -56,7 +58,10 @@ class SubscriptionSet:
         """Move a matcher from `open` to the latest version of its index. Other matchers are always up to date."""
         if self._loader is not None:
             with delay_fork(), self._lock:
-                self._index = self._loader.load()
+                index = self._loader.load()
+                if id_ := index.find_unstemmed():
+                    raise TocsinError(f"subscription {id_!r:.80} could not match: {stems.describe_missing()}")
+                self._index = index
                 self._index.poll_kernels()  # start compiling before the first event arrives
 
     def save(self, directory: AnyPath) -> None:
@@ -147,8 +152,10 @@ class SubscriptionSet:
             self._index.put([record])
             self._alerts.note_replaced([record])
 
-    def add_many(self, subscriptions: SubscriptionInputs) -> None:
-        """Add or replace many subscriptions: all of them, or none if one is invalid. For an id, the last wins.
+    def add_many(
+        self, subscriptions: SubscriptionInputs, *, on_error: Callable[[str, ValidationError], object] | None = None
+    ) -> None:
+        """Add or replace many subscriptions at once. For an id, the last valid one wins.
 
         Parameters
         ----------
@@ -156,11 +163,14 @@ class SubscriptionSet:
             `Subscription` objects, ``(id, body)`` pairs, or a mapping from id to body. A body is a filter, or a
             mapping with the fields of a JSON subscription record. Or records with these fields and ``id``: mappings,
             lines of JSON, or the rows of a table.
+        on_error
+            Called with the id and the error of each invalid subscription, which is skipped. An id that cannot be read
+            is empty. If it raises, nothing is added.
 
         Raises
         ------
         ValidationError
-            A subscription is invalid; the message names its id.
+            A subscription is invalid and there is no ``on_error``; the message names its id. Nothing is added.
 
         Examples
         --------
@@ -170,9 +180,15 @@ class SubscriptionSet:
         2
         """
         self._check_writable()
+        if on_error is not None and not callable(on_error):
+            raise wrong_type("on_error", on_error, "a function of an id and an error")
         with delay_fork(), self._lock:
             loader = Loader(self._index.engine, self._limits, lints=True) if self._index.poll_kernels() else None
-        batch = SubscriptionBatch.read(subscriptions, loader, self._validate)
+        rejected: Rejected = []
+        batch = SubscriptionBatch.read(subscriptions, loader, self._validate, None if on_error is None else rejected)
+        if on_error is not None:
+            for id_, error in rejected:
+                on_error(id_, error)
         with delay_fork(), self._lock:
             if batch.has_bound_rows and self._index.put_tables(*batch.latest()):
                 with_state = self._alerts.state.ids()
@@ -206,18 +222,16 @@ class SubscriptionSet:
         self,
         *,
         after: str | None = None,
-        limit: int | None = 100,
+        limit: int | None = None,
         labels: Mapping[str, str] | None = None,
         prefix: str = "",
     ) -> list[Subscription]:
-        """Return a page of the subscriptions, in the order of their ids.
+        """Return the subscriptions, in the order of their ids.
 
         Parameters
         ----------
-        after
-            The last id of the previous page.
-        limit
-            The size of the page; None returns all subscriptions.
+        after, limit
+            To read them in pages: the last id of the previous page, and the size of a page.
         labels, prefix
             Return only subscriptions that have all of these labels, and whose id starts with this text.
         """

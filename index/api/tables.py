@@ -6,6 +6,7 @@ import sys
 import warnings
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import suppress
+from itertools import chain, repeat
 from types import NoneType
 from typing import TYPE_CHECKING, Any, Final, Protocol, TypeVar, cast
 from uuid import UUID
@@ -15,6 +16,8 @@ import numpy as np
 
 from tocsin.index.api.column_names import require_distinct
 from tocsin.index.api.invalid_text import describe_invalid_name
+from tocsin.index.api.narrowing import ALL_FIELDS, ReadFields, narrow_batch, narrow_pandas
+from tocsin.index.api.pandas_maps import restore_maps
 from tocsin.schemas.errors import TocsinError
 
 if TYPE_CHECKING:
@@ -44,9 +47,9 @@ def is_table(value: object) -> bool:
 
 
 def iterate_rows(
-    items: Iterable[Item] | Table, find_readers: FindReaders = lambda: None
+    items: Iterable[Item] | Table, find_readers: FindReaders = lambda: None, fields: ReadFields = ALL_FIELDS
 ) -> Iterable[Item | dict[str, Any]]:
-    """Return the rows of a table as dicts, and any other iterable as it is.
+    """Return the rows of a table as dicts with the chosen ``fields``, and any other iterable as it is.
 
     It warns of the columns that the subscriptions from ``find_readers`` misread, and calls that only for a suspect.
 
@@ -57,11 +60,11 @@ def iterate_rows(
     """
     given: Any = items
     if (pandas := sys.modules.get("pandas")) is not None and isinstance(given, pandas.DataFrame):
-        return _pandas_rows(given, find_readers)
+        return _pandas_rows(given, find_readers, fields)
     if (polars := sys.modules.get("polars")) is not None and isinstance(given, polars.DataFrame):
-        return _polars_rows(given, find_readers)
+        return _polars_rows(given, find_readers, fields)
     if is_table(given):
-        return _arrow_rows(given, find_readers)
+        return _arrow_rows(given, find_readers, fields)
     if type(given).__name__ in ("DataFrame", "LazyFrame"):
         raise TypeError(
             f"the rows of a {type(given).__name__} of {type(given).__module__.partition('.')[0]} are not in memory; "
@@ -86,7 +89,8 @@ def list_cells(array: Any, name: str = "") -> list[Any]:
     if isinstance(kind, np.dtype) and kind.kind == "f" and kind.itemsize < 8:
         return list(array.to_numpy(kind, na_value=np.nan))  # as Python floats, they would gain digits
     is_numpy = isinstance(array, sys.modules["pandas"].arrays.NumpyExtensionArray)
-    return list((np.asarray(array) if is_numpy else array).tolist())  # NumPy is much faster
+    cells = list((np.asarray(array) if is_numpy else array).tolist())  # NumPy is much faster
+    return restore_maps(cells) if kind == np.dtype(object) else cells
 
 
 def read_policy_cell(cell: Any) -> Any:
@@ -108,7 +112,7 @@ def _own_fields(key: Any, per: list[Any]) -> Any:
     return {name: one for name, one in key.items() if one is not None or name in per} if isinstance(key, dict) else key
 
 
-def _pandas_rows(frame: Any, find_readers: FindReaders) -> Iterator[dict[str, Any]]:
+def _pandas_rows(frame: Any, find_readers: FindReaders, fields: ReadFields) -> Iterator[dict[str, Any]]:
     """Return the rows with the named levels of the index, which are columns after ``set_index``."""
     levels = [name for name in frame.index.names if name is not None and name not in frame.columns]
     frame = frame.reset_index(levels) if levels else frame
@@ -117,22 +121,21 @@ def _pandas_rows(frame: Any, find_readers: FindReaders) -> Iterator[dict[str, An
     dtypes = zip(names, frame.dtypes, strict=True)
     if of_arrow := [(name, kind.pyarrow_dtype) for name, kind in dtypes if hasattr(kind, "pyarrow_dtype")]:
         _warn_of_columns(sys.modules["pyarrow"].schema(of_arrow), find_readers)
-    slices = (frame.iloc[start : start + SLICE_ROWS] for start in range(0, len(frame), SLICE_ROWS))
-    return (dict(zip(names, cells, strict=True)) for rows in slices for cells in _pandas_cells(rows))
+    if not (kept := fields.choose(tuple(names))):
+        return ({} for _ in range(len(frame)))
+    arrays = {name: frame.iloc[:, at].array for at, name in enumerate(names) if name in kept}
+    parts = (slice(start, start + SLICE_ROWS) for start in range(0, len(frame), SLICE_ROWS))
+    slices = ([list_cells(narrow_pandas(arrays[name][part], kept[name]), name) for name in kept] for part in parts)
+    return chain.from_iterable(map(dict, map(zip, repeat(kept), zip(*columns, strict=True))) for columns in slices)
 
 
-def _pandas_cells(frame: Any) -> Iterable[tuple[Any, ...]]:
-    columns = [list_cells(column.array, str(name)) for name, column in frame.items()]
-    return zip(*columns, strict=True) if columns else [()] * len(frame)
-
-
-def _polars_rows(frame: Any, find_readers: FindReaders) -> Iterator[dict[str, Any]]:
+def _polars_rows(frame: Any, find_readers: FindReaders, fields: ReadFields) -> Iterator[dict[str, Any]]:
     """Return the rows. Arrow has no integers of 128 bits, and would give the addresses of Python objects."""
     from tocsin.index.api.suspect_columns import Suspect, describe_misread
 
     polars, kinds = sys.modules["polars"], {name: str(kind) for name, kind in frame.schema.items()}
     if not (foreign := [name for name, kind in kinds.items() if kind in ("Object", "Int128", "UInt128")]):
-        return _arrow_rows(frame, find_readers)
+        return _arrow_rows(frame, find_readers, fields)
 
     def is_needed(name: str) -> bool:
         """Another object may have no value, so it is left out unless it is read. The search for a reader is slow."""
@@ -140,12 +143,12 @@ def _polars_rows(frame: Any, find_readers: FindReaders) -> Iterator[dict[str, An
             return True
         return bool(describe_misread([Suspect(name, "")], find_readers()))
 
-    read = list(filter(is_needed, foreign))
-    rows = _arrow_rows(frame.with_columns(polars.lit(None).alias(name) for name in foreign), find_readers)
+    read = [name for name in foreign if name in fields.choose(tuple(kinds)) and is_needed(name)]
+    rows = _arrow_rows(frame.with_columns(polars.lit(None).alias(name) for name in foreign), find_readers, fields)
     return map(dict.__or__, rows, frame[read].iter_rows(named=True)) if read else rows
 
 
-def _arrow_rows(table: Table, find_readers: FindReaders) -> Iterator[dict[str, Any]]:
+def _arrow_rows(table: Table, find_readers: FindReaders, fields: ReadFields) -> Iterator[dict[str, Any]]:
     import pyarrow as pa
 
     from tocsin.index.api.arrow_values import arrow_rows
@@ -161,7 +164,8 @@ def _arrow_rows(table: Table, find_readers: FindReaders) -> Iterator[dict[str, A
         column = next((f"the column {name!r:.80}" for name, kind in kinds if "Int128" in str(kind)), "a column")
         raise TocsinError(f"{column} has a type that Arrow cannot read ({error}); cast it, or drop it") from None
     _warn_of_columns(batches.schema, find_readers)
-    slices = (batch.slice(start, SLICE_ROWS) for batch in batches for start in range(0, len(batch), SLICE_ROWS))
+    narrowed = (narrow_batch(batch, fields) for batch in batches)
+    slices = (batch.slice(start, SLICE_ROWS) for batch in narrowed for start in range(0, len(batch), SLICE_ROWS))
     return (row for rows in slices for row in arrow_rows(rows))
 
 

@@ -13,6 +13,7 @@ from typing import NamedTuple
 import numpy as np
 import numpy.typing as npt
 
+from tocsin.index.events.decimal_arithmetic import add_decimals, multiply_decimals
 from tocsin.index.primitives.columns.exact_numbers import INT64_END, ExactNumbers
 from tocsin.index.primitives.jit.annotations import Bool, Bools, Float64s, Int, Int64s, UInt8s
 from tocsin.index.primitives.jit.kernel import inlined, kernel
@@ -47,7 +48,9 @@ class NumericResults(NamedTuple):
     content: npt.NDArray[np.int64]
 
 
-def numeric_results(function: str, operands: ExactNumbers, values: ExactNumbers) -> NumericResults:
+def numeric_results(
+    function: str, operands: ExactNumbers, values: ExactNumbers, in_pairs: bool = False
+) -> NumericResults:
     """Apply a numeric function to every combination of an argument and a value.
 
     Parameters
@@ -59,11 +62,16 @@ def numeric_results(function: str, operands: ExactNumbers, values: ExactNumbers)
         arbitrary number.
     values
         Any numbers.
+    in_pairs
+        Whether each value has only the argument at its own place. The result then has one row.
     """
-    kind = np.empty((len(operands.whole), len(values.whole)), np.uint8)
+    kind = np.empty((1 if in_pairs else len(operands.whole), len(values.whole)), np.uint8)
     content = np.empty(kind.shape, np.int64)
-    if _fill(CODES[function], *_arrays(operands), *_arrays(values), kind, content, content.view(np.float64)):
-        _compute_undecided(function, operands, values, kind, content)
+    if _fill(CODES[function], in_pairs, *_arrays(operands), *_arrays(values), kind, content, content.view(np.float64)):
+        row, at = np.nonzero(kind == UNDECIDED)
+        pairs = zip(operands.take(at if in_pairs else row).to_list(), values.take(at).to_list(), strict=True)
+        found = ExactNumbers.of([derived_values(function, (a,), value)[0] for a, value in pairs])  # type: ignore[misc]
+        kind[row, at], content[row, at] = found.whole, found.content
     return NumericResults(kind, content)
 
 
@@ -71,26 +79,10 @@ def _arrays(numbers: ExactNumbers) -> tuple[Bools, Int64s, Float64s]:
     return numbers.whole, numbers.content, numbers.double
 
 
-def _compute_undecided(
-    function: str,
-    operands: ExactNumbers,
-    values: ExactNumbers,
-    kind: npt.NDArray[np.uint8],
-    content: npt.NDArray[np.int64],
-) -> None:
-    """Compute the `UNDECIDED` results in Python. Each of them is a number."""
-    place, at = np.nonzero(kind == UNDECIDED)
-    asked = values.take(at).to_list()
-    given = operands.take(place).to_list()
-    found = ExactNumbers.of(
-        [derived_values(function, (a,), value)[0] for a, value in zip(given, asked, strict=True)]  # type: ignore[misc]
-    )
-    kind[place, at], content[place, at] = found.whole, found.content
-
-
 @kernel
 def _fill(
     function: Int,
+    in_pairs: Bool,
     operand_whole: Bools,
     operand_integer: Int64s,
     operand_double: Float64s,
@@ -107,13 +99,14 @@ def _fill(
     ``kind`` is [args, values]. ``as_integer`` and ``as_double`` are views of one output array.
     """
     undecided = 0
-    for i in range(len(operand_whole)):
+    for i in range(len(kind)):
         for j in range(len(whole)):
+            k = j if in_pairs else i
             if function > LAST_BINARY:
                 made, a, b = apply_unary(function, whole[j], integer[j], double[j])
             else:
                 made, a, b = apply_binary(
-                    function, whole[j], integer[j], double[j], operand_whole[i], operand_integer[i], operand_double[i]
+                    function, whole[j], integer[j], double[j], operand_whole[k], operand_integer[k], operand_double[k]
                 )
             kind[i, j] = made
             if made == WHOLE:
@@ -204,11 +197,9 @@ def _of_mixed(
         if abs(x) == math.inf:
             return NONE, np.int64(0), 0.0
         return _canonical(np.fmod(x, y))  # fmod is exact
-    if function == _ADD:
-        return _nearest(x + y)
-    if function == _SUBTRACT:
-        return _nearest(x - y)
-    return _nearest(x * y if function == _MULTIPLY else x / y)
+    if function == _MULTIPLY:
+        return _nearest(multiply_decimals(x, y))
+    return _nearest(x / y if function == _DIVIDE else add_decimals(x, y if function == _ADD else -y))
 
 
 @inlined

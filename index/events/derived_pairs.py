@@ -8,18 +8,16 @@ from typing import NamedTuple
 import numpy as np
 
 from tocsin.index.events.column import Column, Entries, Texts
-from tocsin.index.events.derived_numbers import NONE, NumericResults
+from tocsin.index.events.derived_numbers import NONE, NumericResults, numeric_results
 from tocsin.index.primitives.columns.exact_numbers import ExactNumbers
 from tocsin.index.primitives.columns.memory_budget import charge
 from tocsin.index.primitives.columns.slices import slice_indices
 from tocsin.index.primitives.jit.annotations import Int32s, Int64s
 from tocsin.schemas.functions.pairs import ARITHMETIC, MAX_PAIRS, apply_to_pair
-from tocsin.schemas.values import MAX_EXACT_INTEGER, Value
+from tocsin.schemas.values import Value
 
 _PAIR_BYTES = 128
 """The peak memory for each pair of operands."""
-
-_UFUNCS = dict(zip(ARITHMETIC, (np.add, np.subtract, np.multiply, np.divide, np.fmod), strict=True))
 
 
 class Pairs(NamedTuple):
@@ -56,22 +54,12 @@ def _operands(function: str, column: Column) -> Entries:
 
 
 def calculate_pairs(function: str, first: ExactNumbers, second: ExactNumbers) -> NumericResults:
-    """Return the result for each pair of finite numbers, as one row.
-
-    Below 2**53, IEEE arithmetic gives the required result. The reference function computes the rest.
-    """
-    a, b = (np.where(side.whole, side.content, side.double) for side in (first, second))
-    with np.errstate(all="ignore"):
-        double = _UFUNCS[function](a, b)
-    has_result = b != 0 if function in ("divide", "mod") else np.ones(len(b), np.bool_)
-    results = ExactNumbers.of_doubles(double)
-    largest = np.maximum(np.maximum(np.abs(a), np.abs(b)), np.abs(double))
-    if len(rest := np.flatnonzero(has_result & (largest >= MAX_EXACT_INTEGER))):
-        operands = zip(first.take(rest).to_list(), second.take(rest).to_list(), strict=True)
-        exact = ExactNumbers.of([apply_to_pair(function, *pair)[0] for pair in operands])  # type: ignore[misc]
-        results.whole[rest], results.content[rest] = exact
-    kind = np.where(has_result, results.whole, NONE).astype(np.uint8)
-    return NumericResults(kind[np.newaxis], results.content[np.newaxis])
+    """Return the result for each pair of finite numbers, as one row."""
+    is_undefined = second.whole & (second.content == 0) & (function in ("divide", "mod"))
+    operands = ExactNumbers(second.whole, np.where(is_undefined, 1, second.content))
+    results = numeric_results(function, operands, first, in_pairs=True)
+    results.kind[0, is_undefined] = NONE
+    return results
 
 
 def read_in_zones(

@@ -23,7 +23,8 @@ from tocsin.index.primitives.text.spans import KIND_BYTES, Spans
 from tocsin.index.primitives.text.tokeniser import join_words, word_spans
 from tocsin.index.primitives.text.transforms import fold, reverse, transform
 from tocsin.schemas.functions import stems, words
-from tocsin.schemas.functions.derived import FUNCTIONS, Args, derived_values
+from tocsin.schemas.functions.arguments import Args
+from tocsin.schemas.functions.derived import FUNCTIONS, derived_values
 from tocsin.schemas.values import Value
 
 STEMS = "~stem"

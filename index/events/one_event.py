@@ -14,7 +14,8 @@ from tocsin.index.primitives.columns.byte_access import PADDING
 from tocsin.index.primitives.columns.terms import bytes_value
 from tocsin.index.primitives.jit.annotations import Int, UInt8s
 from tocsin.index.primitives.jit.kernel import kernel
-from tocsin.schemas.functions.derived import Args, derived_values
+from tocsin.schemas.functions.arguments import Args
+from tocsin.schemas.functions.derived import derived_values
 from tocsin.schemas.functions.pairs import combine_values
 from tocsin.schemas.semantics.logic.attribute_names import ELAPSED, Derivation, is_computed, parse_derivation
 from tocsin.schemas.values import Value

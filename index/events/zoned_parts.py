@@ -12,7 +12,8 @@ from tocsin.index.events.derivations import Family
 from tocsin.index.events.event_block import EventBlock
 from tocsin.index.events.one_event import read_values
 from tocsin.index.primitives.columns.exact_numbers import ExactNumbers
-from tocsin.schemas.functions.derived import CALENDAR_PARTS, TIME_OF_DAY, Args, derived_values
+from tocsin.schemas.functions.arguments import Args
+from tocsin.schemas.functions.derived import CALENDAR_PARTS, TIME_OF_DAY, derived_values
 from tocsin.schemas.functions.instants import find_zone, parse_instant, to_datetime
 
 _PARTS = frozenset((*CALENDAR_PARTS, TIME_OF_DAY))

@@ -25,12 +25,13 @@ class KeyShape(NamedTuple):
     resolved: bool
     is_scoped: bool = False
     sum: str = ""
+    needs_key: bool = False
 
     @classmethod
     def of(cls, p: AlertPolicy, is_scoped: bool = False) -> KeyShape:
         """Return a policy's shape."""
         flags = bool(p.by), p.on_change, bool(p.until), bool(p.silence), p.resolved
-        return cls(p.per, p.distinct, p.changed, *flags, is_scoped, p.sum)
+        return cls(p.per, p.distinct, p.changed, *flags, is_scoped, p.sum, p.needs_key)
 
     @property
     def filters_ends(self) -> bool:

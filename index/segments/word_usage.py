@@ -1,4 +1,4 @@
-"""Finds the stored subscriptions whose index depends on the definition of a word, or on the stemmer."""
+"""Finds the stored subscriptions whose index depends on rules that have changed, or on the stemmer."""
 
 from __future__ import annotations
 
@@ -7,6 +7,7 @@ from typing import Any
 
 import msgspec
 import numpy as np
+import numpy.typing as npt
 
 from tocsin.index.primitives.columns.distinct_rows import sorted_distinct
 from tocsin.index.segments.storage.packed_rows import contains_any
@@ -26,11 +27,23 @@ _WORD_MARKS = (b"\xa8keywords", b"\xa4near", b"\xa5words", b'"keywords"', b'"nea
 _STEM_MARKS = (b"\xa6derive\xa4stem", b'"derive":"stem"')
 """The names of the predicates and functions in a body, as MessagePack and as the JSON of a deep expression."""
 
+_ROWS_AT_ONCE = 2**14
 
-def uses_words(rows: StoredSubscriptions) -> bool:
-    """Return whether a subscription may test words. A false positive costs only time."""
+_LAST_WORD_CHANGE = 4
+_REVISION_5_MARKS = (
+    b"[^",
+    *(b"\xa6derive" + msgspec.msgpack.encode(name) for name in ("add", "subtract", "multiply")),
+    *(b'"derive":"%b"' % name for name in (b"add", b"subtract", b"multiply")),
+)
+
+
+def has_changed_meaning(rows: StoredSubscriptions, revision: int, has_other_stemmer: bool) -> bool:
+    """Return whether an outdated index of these rows may differ from the oracle. A false positive costs only time."""
+    marks = _REVISION_5_MARKS if revision < 5 else ()
+    if revision < _LAST_WORD_CHANGE or has_other_stemmer:
+        marks += _WORD_MARKS + _STEM_MARKS
     has_until = rows.policies is not None and any(shape.has_until for shape in rows.key_shapes.shapes)
-    return has_until or contains_any(rows.bodies, _WORD_MARKS + _STEM_MARKS)
+    return has_until or contains_any(rows.bodies, marks)
 
 
 def stemmer_for(rows: StoredSubscriptions, subscriptions: Sequence[Subscription]) -> str:
@@ -49,6 +62,12 @@ def stemmer_for(rows: StoredSubscriptions, subscriptions: Sequence[Subscription]
 
 def _may_stem(policy: bytes) -> bool:
     return "stem" in (decode_policy(policy).until or "").lower()
+
+
+def find_stemmed(rows: StoredSubscriptions) -> npt.NDArray[np.int64]:
+    """Return the ordinals of the subscriptions that call ``stem``."""
+    chunks = np.array_split(np.arange(len(rows)), len(rows) // _ROWS_AT_ONCE + 1)
+    return np.flatnonzero([uses_stems(one) for ordinals in chunks for one in rows.take(ordinals).subscriptions()])
 
 
 def uses_stems(subscription: Subscription) -> bool:

@@ -13,9 +13,10 @@ import msgspec
 from tocsin.index.tools.explain.change_events import REPLICA_IDENTITY, describe_encoded_decimal, lacks_old_row
 from tocsin.index.tools.explain.element_names import describe_outer_name, full_name, scoped_leaves
 from tocsin.index.tools.explain.hints import find_hint
+from tocsin.index.tools.explain.inner_arrays import describe_inner_arrays
 from tocsin.index.tools.explain.mixed_elements import MixtureFinder
 from tocsin.index.tools.explain.wrong_types import wrong_type
-from tocsin.schemas.expression import Element, Expression, Leaf
+from tocsin.schemas.expression import Element, Exists, Expression, IsObject, Leaf
 from tocsin.schemas.filters.leaf_printer import format_attribute
 from tocsin.schemas.functions.structure import element_events, fields_at, parents_of
 from tocsin.schemas.predicates import names_of
@@ -58,7 +59,11 @@ def find_attribute_problems(expression: Expression, events: Sequence[Event]) -> 
     names = {name for event in events for name in event.attributes}
     names |= {parent for name in names for parent in parents_of(name)}
     problems: dict[str, AttributeProblem] = {}
-    for leaf, scope in scoped_leaves(expression, ()) if events else ():
+    leaves = list(scoped_leaves(expression, ())) if events else []
+    objects = {(leaf.attribute, scope) for leaf, scope in leaves if isinstance(leaf, IsObject)}
+    for leaf, scope in leaves:
+        if isinstance(leaf, Exists) and (leaf.attribute, scope) in objects:  # as in "is not null"
+            continue
         tested = _tested_names(leaf, scope)
         # A field that is always null or empty has no attribute, but its name is not a mistake.
         absent = [
@@ -84,6 +89,8 @@ def find_attribute_problems(expression: Expression, events: Sequence[Event]) -> 
                 problems[tested[0]] = _misread(tested[0], hints, len(events))
             elif messages:
                 problems[tested[0]] = _mistyped(tested[0], messages, len(events))
+        elif isinstance(leaf, Element) and (hints := _diagnose(describe_inner_arrays, leaf, scope, events)):
+            problems.setdefault(tested[0], _misread(tested[0], hints, len(events)))
     for problem in _mixed(expression, events):
         problems.setdefault(problem.attribute, problem)
     return list(problems.values())

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from functools import partial
 
 import numpy as np
 
@@ -13,7 +12,6 @@ from tocsin.index.segments.deletions import (
     Ordinals,
     add_deletions,
     bound_lists,
-    read_deletions,
     union_ordinals,
     write_deletions,
 )
@@ -34,9 +32,9 @@ def apply_delta(
     delta: Sequence[Segment],
     removed: Iterable[str],
     open_segment: OpenSegment,
-    shards: int = 1,
-    excluded: Mapping[str, Sequence[str]] | None = None,
-    read: ReadDeletions | None = None,
+    shards: int,
+    excluded: Mapping[str, Sequence[str]] | None,
+    read: ReadDeletions,
 ) -> list[SegmentEntry]:
     """Return the manifest entries after applying a delta, and write the deletion files that change.
 
@@ -57,9 +55,8 @@ def apply_delta(
     excluded
         By the name of a new segment, ids that are deleted from it and replace no other subscription.
     read
-        Returns the deleted ordinals of an older segment. By default, its file is read.
+        Returns the deleted ordinals of an older segment.
     """
-    read = read or partial(read_deletions, layout)
     removed_ids = ByteRows.of([id_.encode() for id_ in removed])
     numbers = shard_numbers(removed_ids, shards)
     deleted_ids = [[removed_ids.take(np.flatnonzero(numbers == shard))] for shard in range(shards)]

@@ -1,4 +1,4 @@
-"""The two JSON forms of an event with a schema in a notification; ``docs/avro-protobuf.md`` has their types."""
+"""The JSON form of an event with a schema in a notification; ``docs/avro-protobuf.md`` has its types."""
 
 from __future__ import annotations
 
@@ -8,16 +8,16 @@ from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from decimal import Decimal
-from typing import Any
+from typing import Any, TypeVar
 
 import msgspec
 
-from tocsin.schemas.codecs.json_event import encode_event
-from tocsin.schemas.codecs.scalars import DAY, MAX_DECIMAL_BYTES, date_value, is_in_time_range
+from tocsin.schemas.codecs.scalars import MAX_DECIMAL_BYTES, date_value, is_in_time_range
 from tocsin.schemas.errors import ValidationError
-from tocsin.schemas.functions.record_types import without_types
-from tocsin.schemas.functions.structure import DecimalRecord, IndexedDocument, items_of
+from tocsin.schemas.functions.instants import DAY
 from tocsin.schemas.records import Document, Event
+
+Result = TypeVar("Result")
 
 _MAX_PLAIN_SCALE = 400
 """A decimal with a larger scale, positive or negative, is written with an exponent instead of that many zeros."""
@@ -42,26 +42,16 @@ def encode_record(event: Event) -> bytes:
 
 def encode_exactly(read: Callable[[], Any]) -> bytes:
     """Encode the valid record that a function reads with this module's forms."""
+    return read_on_any_stack(lambda: msgspec.json.encode(read()))
+
+
+def read_on_any_stack(read: Callable[[], Result]) -> Result:
+    """Read a valid record again. Its first decoding may just have fitted on a shallower stack."""
     try:
-        return msgspec.json.encode(read())
-    except (RecursionError, ValidationError):  # the first decoding may just have fitted on a shallower stack
+        return read()
+    except (RecursionError, ValidationError):
         with ThreadPoolExecutor(1) as thread:
-            return thread.submit(lambda: msgspec.json.encode(read())).result()
-
-
-def encode_attributes(event: Event) -> bytes:
-    """Encode the attributes of an event under their dotted names, without any that a decoder adds for filters."""
-    attributes = without_types(event.attributes)
-    if scaled := [name for name in attributes if f"{name}.scale" in attributes]:
-        document = IndexedDocument(event.document())
-        added = {name for name in scaled if _is_decimal_record(document, name)}
-        attributes = {name: values for name, values in attributes.items() if name not in added}
-    return encode_event(msgspec.structs.replace(event, attributes=attributes))
-
-
-def _is_decimal_record(document: IndexedDocument, path: str) -> bool:
-    items = items_of(document.find(path), keeps_decimals=True)
-    return all(item is None or type(item) is DecimalRecord for item in items)
+            return thread.submit(read).result()
 
 
 def exact_bytes(raw: bytes) -> str:

@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
+import math
 import re
 import sys
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from typing import Any
 
 from tocsin.schemas.errors import ValidationError
@@ -19,11 +20,8 @@ MAX_EVENT_DEPTH = 300
 _LONG_LIST = 1_000
 _LARGE_INTEGER = re.compile(r"-?[0-9]{19,400}")
 
-Convert = Callable[[Any, str], Value]
-"""Converts a scalar of another type to a `Value`, or rejects it with the given path."""
 
-
-def flatten(record: Mapping[str, Any], limits: Limits, convert: Convert | None = None) -> dict[str, tuple[Value, ...]]:
+def flatten(record: Mapping[str, Any], limits: Limits) -> dict[str, tuple[Value, ...]]:
     """Return the attributes of a record, each with its distinct values in the order of their first occurrence.
 
     A nested field is named by its path, joined with dots. A list contributes several values, and a list of objects
@@ -36,16 +34,14 @@ def flatten(record: Mapping[str, Any], limits: Limits, convert: Convert | None =
         Strings, booleans, integers, floats and None, in nested dicts and lists.
     limits
         The limits on depth, name length and values per attribute.
-    convert
-        The converter for scalars of other types. Required if the record contains any.
 
     Raises
     ------
     ValidationError
-        ``event.reserved``, ``event.too_deep``, ``attribute.name``, ``attribute.too_long``, ``value.integer_range``,
-        ``value.list_too_long``, or what ``convert`` raises.
+        ``event.reserved``, ``event.too_deep``, ``attribute.name``, ``attribute.too_long``, ``value.integer_range``
+        or ``value.list_too_long``.
     """
-    flattener = _Flattener(limits, convert)
+    flattener = _Flattener(limits)
     for name in record:
         if name < "%":  # one comparison rules out both reserved first characters, "$" and U+0000
             _check_first_character(name)
@@ -57,7 +53,8 @@ def flatten_event(record: dict[str, Any], limits: Limits) -> tuple[dict[str, tup
     """Flatten an event without rejecting it for one odd field. Return its attributes and the record that they are of.
 
     An integer beyond 64 bits becomes two values: its digits, which identify it exactly, and the nearest double, which
-    compares as a number. A top-level field whose name starts with U+0000 is dropped, since no filter can name it.
+    compares as a number. NaN becomes null, and an infinity the largest double. A top-level field whose name starts with
+    U+0000 is dropped, since no filter can name it.
     """
     try:
         try:
@@ -77,7 +74,12 @@ def too_deep_error() -> ValidationError:
 
 
 def widen(value: Any) -> Any:
-    """Replace each integer beyond 64 bits with its two values: its digits and the nearest double."""
+    """Replace each integer beyond 64 bits with its two values: its digits and the nearest double.
+
+    Replace each double by its `finite_value`.
+    """
+    if isinstance(value, float):
+        return finite_value(value)
     if isinstance(value, dict):
         return {name: widen(member) for name, member in value.items()}
     if isinstance(value, list) and not isinstance(value, TwoValues | DecimalRecord):
@@ -85,6 +87,13 @@ def widen(value: Any) -> Any:
     if isinstance(value, int) and not INT64_MIN <= value <= INT64_MAX:
         return TwoValues((str(value), float(max(-sys.float_info.max, min(value, sys.float_info.max)))))
     return value
+
+
+def finite_value(number: float) -> float | None:
+    """Return None for NaN and the largest double for an infinity. JSON has neither, and all inputs must agree."""
+    if math.isfinite(number):
+        return number
+    return None if math.isnan(number) else math.copysign(sys.float_info.max, number)
 
 
 def restore_integer(values: tuple[Value, ...]) -> int | tuple[Value, ...]:
@@ -117,12 +126,11 @@ class _Flattener:
     list of objects takes linear time.
     """
 
-    def __init__(self, limits: Limits, convert: Convert | None) -> None:
+    def __init__(self, limits: Limits) -> None:
         self._limits = limits
         self._depth = min(limits.depth, MAX_EVENT_DEPTH)
         self._name_limit = limits.attribute_length
         self._longest_prefix = limits.attribute_length + 1_000
-        self._convert = convert
         self._found: dict[str, Any] = {}
         self._lists: list[str] = []
 
@@ -132,7 +140,12 @@ class _Flattener:
         for member, value in members.items():
             name = prefix + member
             kind = type(value)
-            if kind is str or kind is float or kind is bool or (kind is int and INT64_MIN <= value <= INT64_MAX):
+            if (
+                kind is str
+                or kind is bool
+                or (kind is int and INT64_MIN <= value <= INT64_MAX)
+                or (kind is float and math.isfinite(value))
+            ):
                 if name not in found and len(name) <= name_limit:
                     found[name] = (value,)
                 else:
@@ -161,25 +174,28 @@ class _Flattener:
             raise name_too_long_error(name, self._limits, error.path) from None
 
     def _add_other(self, name: str, value: Any, depth: int) -> None:
-        """Handle a list, an out-of-range integer, or a scalar that needs conversion. Skip an added type name."""
+        """Handle a list or an out-of-range number. Skip an added type name."""
         if type(value) is TypeName:
             return
         if isinstance(value, list | tuple):
             if depth >= self._depth:
                 raise self._too_deep(name)
             self._add_list(name, value, depth + 1)
-        elif isinstance(value, int):
-            raise integer_range_error(value, f"$.{name}")
         else:
-            assert self._convert is not None, f"{type(value)} in a record whose format has none"
-            self._append(name, self._convert(value, f"$.{name}"))
+            assert isinstance(value, int | float), f"{type(value)} in a record whose format has none"
+            raise integer_range_error(value, f"$.{name}")  # `flatten_event` then widens it
 
     def _add_list(self, name: str, values: Sequence[Any], depth: int) -> None:
         previous: dict[str, Any] = {}
         is_long = len(values) > _LONG_LIST
         for value in values:
             kind = type(value)
-            if kind is str or kind is float or kind is bool or (kind is int and INT64_MIN <= value <= INT64_MAX):
+            if (
+                kind is str
+                or kind is bool
+                or (kind is int and INT64_MIN <= value <= INT64_MAX)
+                or (kind is float and math.isfinite(value))
+            ):
                 self._append(name, value)
             elif kind is dict:
                 if depth >= self._depth:

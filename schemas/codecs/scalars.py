@@ -11,6 +11,7 @@ from typing import Any
 import numpy as np
 
 from tocsin.schemas.codecs.flatten import widen
+from tocsin.schemas.functions.instants import DAY
 from tocsin.schemas.functions.numerals import shortest_decimal
 from tocsin.schemas.functions.structure import DecimalRecord
 
@@ -18,9 +19,6 @@ CONNECT_DECIMAL = "org.apache.kafka.connect.data.Decimal"
 
 VARIABLE_DECIMAL = "VariableScaleDecimal"
 """The short name of the record in which connectors send a decimal as its ``scale`` and ``value``."""
-
-DAY = 86_400_000_000
-"""A day in microseconds."""
 
 _EPOCH = datetime(1970, 1, 1)
 _FIRST_SECOND = (datetime.min - _EPOCH) // timedelta(seconds=1)
@@ -87,8 +85,8 @@ def time_of_day_value(microseconds: int) -> str | None:
     return f"{seconds // 3600:02}:{seconds // 60 % 60:02}:{seconds % 60:02}.{fraction:06}"
 
 
-def timestamp_value(ticks: int, digits: int = 6) -> str:
-    """Format a time, given in units of ``10**-digits`` seconds since 1970, as RFC 3339 in UTC.
+def timestamp_value(ticks: int, digits: int = 6, is_local: bool = False) -> str:
+    """Format a time, given in units of ``10**-digits`` seconds since 1970, as RFC 3339. A local one gets no ``Z``.
 
     The width is fixed, so string order is time order. A time outside the years 1 to 9999, which usually stands for
     "always" or "never", becomes the first or last time of that range.
@@ -97,4 +95,4 @@ def timestamp_value(ticks: int, digits: int = 6) -> str:
     seconds, fraction = divmod(ticks, per_second)
     if not _FIRST_SECOND <= seconds <= _LAST_SECOND:
         seconds, fraction = (_FIRST_SECOND, 0) if seconds < 0 else (_LAST_SECOND, per_second - 1)
-    return f"{(_EPOCH + timedelta(0, seconds)).isoformat()}.{fraction:0{digits}}Z"
+    return f"{(_EPOCH + timedelta(0, seconds)).isoformat()}.{fraction:0{digits}}{'' if is_local else 'Z'}"

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable
-from datetime import date, datetime, timedelta
+from datetime import UTC, date, datetime, timedelta
 from functools import lru_cache
 from typing import TYPE_CHECKING, Any, Final, get_args
 
@@ -16,14 +16,15 @@ from tocsin.schemas.codecs.json_syntax import parse
 from tocsin.schemas.errors import ValidationError
 from tocsin.schemas.expression import And, Expression
 from tocsin.schemas.filters.number_warnings import find_number_mistakes
-from tocsin.schemas.functions.instants import EPOCH, is_date, parse_instant, to_datetime
+from tocsin.schemas.functions.instants import DAY, EPOCH, is_date, parse_instant, to_datetime
 from tocsin.schemas.functions.numerals import to_number
 from tocsin.schemas.functions.texts import analyser
 from tocsin.schemas.limits import NO_LIMITS, Limits, describe_value
 from tocsin.schemas.records import Mode, Subscription
 from tocsin.schemas.validation.check import check_subscription
 from tocsin.schemas.validation.cost import CostMeter
-from tocsin.schemas.validation.validity import describe_last_day, describe_odd_bound
+from tocsin.schemas.validation.rejections import in_field
+from tocsin.schemas.validation.validity import describe_odd_bound
 
 if TYPE_CHECKING:
     from tocsin.schemas.filters.cached_parser import FilterCache
@@ -38,6 +39,7 @@ _SHORT_SCOPE_CHARACTERS: Final = 128
 """Scopes up to this length are cached, because the subscriptions of one tenant repeat theirs."""
 
 _TREE = "$.expression"
+_LAST_TIME: Final = (datetime.max.replace(tzinfo=UTC) - EPOCH) // MICROSECOND
 _LONG_YEAR: Final = re.compile(r"\+?0*[1-9]\d{4,}-\d\d-\d\d")
 _IMPORT_OPTIONS: Final = {"dialect": "event_pattern", "mapping": "bool_query", "strict": "bool_query"}
 """The fields that qualify an imported filter, and the field that each belongs to."""
@@ -76,7 +78,6 @@ def to_subscription(
     members: SubscriptionFields,
     expression: Expression | None,
     limits: Limits,
-    magnitude: float | None = None,
     warn: Warn | None = None,
 ) -> Subscription:
     """Build and validate a subscription from its decoded fields.
@@ -91,8 +92,6 @@ def to_subscription(
         The decoded tree, or None if the record has its condition in another field.
     limits
         The size limits to enforce.
-    magnitude
-        If the tree is already validated, the sum of its weight magnitudes; otherwise None.
     warn
         Called for each ambiguous part of a ``bool_query``, and each value that is probably not read as it was meant.
 
@@ -105,6 +104,7 @@ def to_subscription(
     mode = _mode(members)
     source = _condition_field(members, expression)
     warnings: list[str] = []
+    magnitude: float | None = None  # of the weights, once the tree is validated
     if source == "event_pattern" and mode == "all" and (cached := _import_cached(members, limits)) is not None:
         expression, magnitude = cached
     elif source in ("event_pattern", "bool_query"):
@@ -120,7 +120,7 @@ def to_subscription(
         mode=mode,
         threshold=members.threshold,
         not_before=_microseconds(members.not_before, "$.not_before"),
-        not_after=_microseconds(members.not_after, "$.not_after"),
+        not_after=_last_microsecond(members.not_after),
         labels=members.labels or {},
         topic=members.topic,
         alert=None if members.alert is None else parse_policy(members.alert, limits),
@@ -137,13 +137,11 @@ def to_subscription(
         _check_until(subscription.alert.until, limits, warn)
     if warn is not None:
         if members.filter is not None:
-            warnings += find_number_mistakes(members.filter, expression)
+            warnings += (in_field("$.filter", text) for text in find_number_mistakes(members.filter, expression))
         if members.scope is not None and subscription.scope is not None:
-            warnings += (f"in scope, {text}" for text in find_number_mistakes(members.scope, subscription.scope))
+            warnings += (in_field("$.scope", text) for text in find_number_mistakes(members.scope, subscription.scope))
         if odd_bound := describe_odd_bound(subscription):
             warnings.append(odd_bound)
-        elif isinstance(members.not_after, str) and is_date(members.not_after):
-            warnings.append(describe_last_day(members.not_after))
         for message in warnings:
             warn(message)
     return subscription
@@ -196,7 +194,7 @@ def _parse_scope(text: str, limits: Limits) -> Expression:
 
 def _check_until(text: str, limits: Limits, warn: Warn | None) -> None:
     try:
-        prefixed = None if warn is None else lambda message: warn(f"in until, {message}")
+        prefixed = None if warn is None else lambda message: warn(in_field("$.alert.until", message))
         to_subscription("", SubscriptionFields(filter=text), None, limits, warn=prefixed)
     except ValidationError as error:
         raise ValidationError(error.code, error.message, error.path.replace("$.filter", "$.alert.until")) from None
@@ -283,7 +281,8 @@ def _import(members: SubscriptionFields, limits: Limits) -> tuple[Expression, li
     if members.event_pattern is not None:
         dialect = "eventbridge" if members.dialect is None else expect_dialect(members.dialect, "$.dialect")
         return convert_pattern(decoded("event_pattern"), dialect, "$.event_pattern"), []
-    context = Context({} if members.mapping is None else read_mapping(decoded("mapping"), "$.mapping"))
+    mapping = {} if members.mapping is None else read_mapping(decoded("mapping"), "$.mapping")
+    context = Context(mapping, is_partial=members.mode not in (None, "all"))
     return convert_query(decoded("bool_query"), context, bool(members.strict), "$.bool_query")
 
 
@@ -343,6 +342,12 @@ def _microseconds(time: Any, path: str) -> int | None:
     if to_datetime(found) is None:
         raise ValidationError("validity.range", f"the time {time!s:.60} is outside the years 1 to 9999 in UTC", path)
     return found
+
+
+def _last_microsecond(time: Any) -> int | None:
+    """Convert ``not_after`` like `_microseconds`. The bound is inclusive, so a date lasts to its end."""
+    found = _microseconds(time, "$.not_after")
+    return min(found + DAY - 1, _LAST_TIME) if found is not None and is_date(str(time)) else found
 
 
 def _describe_epoch(written: Any) -> str:

@@ -182,9 +182,6 @@ def _unlimited_cache(analyser: str) -> FilterCache:
 
 
 def try_parse_cached(text: str) -> Expression | None:
-    """Parse a filter made of predicates, "and", "or", "not" and parentheses; return None for any other text."""
-    _, outline = split_predicates(remove_comments(text))
-    if "^" in outline:
-        return None  # the meaning of a group's weight depends on the mode
+    """Parse a filter made of predicates, "and", "or", "not" and groups in mode "relaxed"; return None for any other."""
     parsed = _unlimited_cache(analyser()).parse(text)
     return None if parsed is None else parsed[0]

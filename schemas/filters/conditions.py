@@ -39,6 +39,7 @@ from tocsin.schemas.filters.long_lists import restore_runs
 from tocsin.schemas.filters.operands import Instant, Operand, name_of, position_of, text_of, value_of
 from tocsin.schemas.filters.printer import TEXT_LIMITS
 from tocsin.schemas.filters.text_order import describe_meant_leaves, find_meant_leaves
+from tocsin.schemas.functions.nulls import not_null
 from tocsin.schemas.validation.calendar import is_cyclic
 from tocsin.schemas.validation.check import check_expression
 
@@ -98,6 +99,8 @@ class Condition(NamedTuple):
             if error.code == "range.inverted" and isinstance(leaf, Range) and (meant := find_meant_leaves(leaf)):
                 message = f"the range is empty; {describe_meant_leaves(meant, self.negated)}"
             raise ValidationError(error.code, message, position_of(self.place(error.path, operand))) from None
+        if self.negated and self.kind is not_null:  # it adds no level, so the limit on depth is as for "not exists"
+            return NotExists(leaf.attribute) if type(leaf) is Exists else Not(leaf), 0
         return (Not(leaf), 1) if self.negated else (leaf, 0)
 
     def place(self, path: str, operand: Operand) -> Token:
@@ -222,6 +225,12 @@ class ConditionRules(Generic[Part]):
 
     def absent(self, parts: list[Token]) -> Condition:
         return Condition(NotExists)
+
+    def not_null(self, parts: list[Token]) -> Condition:
+        return Condition(not_null)
+
+    def null(self, parts: list[Token]) -> Condition:
+        return Condition(not_null, negated=True)
 
     def contains_all(self, parts: list[Any]) -> Condition:
         items: Items = parts[-1]

@@ -33,7 +33,7 @@ SYNONYMS: Final = {
 }
 """Function names from other languages that are accepted as aliases."""
 
-UNITS: Final = CALENDAR_PARTS
+UNITS: Final = tuple(CALENDAR_PARTS)
 """The units of ``extract``. Each is also a function."""
 
 UNSUPPORTED_FUNCTIONS: Final = {

@@ -46,6 +46,7 @@ from tocsin.schemas.expression import (
     Within,
 )
 from tocsin.schemas.filters.functions import INFIX_OPERATORS, RELATION_SIGNS
+from tocsin.schemas.functions.nulls import null_subject
 from tocsin.schemas.values import Value
 
 _BARE = re.compile(
@@ -85,6 +86,8 @@ def _parts(node: Expression) -> list[Expression | str]:
             return _chain(args, " and ", (And, Or))
         case Or(args):
             return _chain(args, " or ", (Or,))
+        case Not(AtLeast(weight=None) as arg) if (name := null_subject(arg)) is not None:
+            return [f"{format_attribute(name)} is null"]
         case Not(arg):
             return ["not ", *_enclosed(arg, (And, Or))]
         case _:
@@ -144,6 +147,8 @@ def _precedence(attribute: Attribute) -> int:
 
 def _of_record(leaf: RecordLeaf) -> str:
     """Format a leaf without its weight."""
+    if (name := null_subject(leaf)) is not None:
+        return f"{format_attribute(name)} is not null"
     if isinstance(leaf, AtLeast):
         return f"at least {leaf.count} of ({', '.join(map(format_tree, leaf.args))})"
     subject = format_attribute(leaf.attribute)

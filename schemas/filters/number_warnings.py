@@ -8,6 +8,7 @@ from typing import Final
 
 from tocsin.schemas.expression import Expression
 from tocsin.schemas.predicates import iterate_leaves
+from tocsin.schemas.validation.rejections import Rejection, reject_if
 
 _SUSPECT: Final = re.compile(r"[0-9](?:,[0-9]{3}|(?<=0)(?<![\w.]0)[0-9])")
 """A quick test that most texts fail."""
@@ -25,22 +26,27 @@ def may_have_number_mistakes(text: str) -> bool:
 
 
 def find_number_mistakes(text: str, expression: Expression) -> Iterator[str]:
-    """Yield a message for the first thousands separator, or else for the first leading zero, of a valid filter."""
+    """Yield a message for the first thousands separator, or else for the first leading zero, of a valid filter.
+
+    A leading zero proves a mistake, also after a separator.
+    """
     if not may_have_number_mistakes(text):
         return
     code = _NOT_CODE.sub("''", text)
-    if (number := next(_grouped_numbers(code), None)) is not None:
-        yield (
+    if (number := min(_grouped_numbers(code), key=lambda one: ",0" not in one, default=None)) is not None:
+        message = (
             f"{number:.40} is read as {number.count(',') + 1} values; write one number as "
             f"{number.replace(',', ''):.40}, or put a space after each comma between values"
         )
-    elif padded := _PADDED.findall(code):
+        yield reject_if(",0" in number, message, "filter.syntax")
+    if ",0" not in (number or "") and (padded := _PADDED.findall(code)):
         listed = _listed_integers(expression)
         for number in padded:
             if (digits := number.lstrip("0") or "0") in listed:
-                yield (
+                yield Rejection(
                     f"{number:.40} is read as the number {digits}, which never equals a string; put a code in quotes, "
-                    f"as in '{number:.40}', or remove the leading zero"
+                    f"as in '{number:.40}', or remove the leading zero",
+                    "filter.syntax",
                 )
                 return
 

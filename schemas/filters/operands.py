@@ -101,7 +101,7 @@ class Instant(NamedTuple):
 
 
 def with_zone(time: str) -> str:
-    """Return a time literal with the zone UTC if it lacks one. A date needs none, and earlier releases reject it."""
+    """Return a time literal with the zone UTC if it lacks one. A date needs none."""
     return time if is_date(time) or parse_instant(f"{time}Z") is None else f"{time}Z"
 
 

@@ -14,6 +14,7 @@ from tocsin.schemas.filters.operands import with_zone
 from tocsin.schemas.filters.parser import parse_with_conditions
 from tocsin.schemas.filters.record_conditions import to_meters
 from tocsin.schemas.filters.shapes import LIST_ITEM, LITERAL, MARKER
+from tocsin.schemas.functions.nulls import not_null, null_subject
 from tocsin.schemas.values import Number
 
 Reader: TypeAlias = Callable[[Sequence[str]], Any]
@@ -47,10 +48,11 @@ class Template(NamedTuple):
         """Return the template for another attribute, to which it applies the same function, if any."""
         sample: Any = self.sample
         leaf: Any = sample.arg if type(sample) is Not else sample
-        attribute = replace(leaf.attribute, of=name) if type(leaf.attribute) is Derive else name
-        leaf = replace(leaf, attribute=attribute)
-        fields = self.fields | {"attribute": attribute}
-        return self._replace(sample=Not(leaf) if type(sample) is Not else leaf, fields=fields)
+        if null_subject(leaf) is not None:
+            leaf = not_null(name, leaf.weight)
+        else:
+            leaf = replace(leaf, attribute=replace(leaf.attribute, of=name) if type(leaf.attribute) is Derive else name)
+        return self._replace(sample=Not(leaf) if type(sample) is Not else leaf, fields=asdict(leaf))
 
     def bind(self, literals: Sequence[str]) -> Expression:
         """Return the predicate with other literals, not yet validated. Raise ValueError for an overlong integer."""

@@ -1,7 +1,8 @@
 """Arithmetic for derived attributes: exact if the result is a 64-bit integer, otherwise the nearest double.
 
-Results do not depend on operand types: 35 and 35.0 give the same result. NaN and infinities follow IEEE 754; the
-result is None where the operation is undefined.
+A sum, difference or product of decimals is computed from their digits while those fit in `DIGITS`, so that 1.13 - 1.12
+is 0.01. Results do not depend on operand types: 35 and 35.0 give the same result. NaN and infinities follow IEEE 754;
+the result is None where the operation is undefined.
 """
 
 from __future__ import annotations
@@ -16,20 +17,31 @@ from tocsin.schemas.values import INT64_MAX, INT64_MIN, Number
 _EXACT = 2.0**53
 """Below this magnitude, the IEEE sum, difference or product of two doubles is already the required result."""
 
+DIGITS = 15
+"""Every decimal of this many significant digits has a double of its own."""
+
+MAX_PLACES = 22
+"""The most decimal places. No higher power of ten is a double."""
+
+DECIMAL_END: int = 10**DIGITS
+
 
 def add(a: Number, b: Number) -> Number:
     """Return a + b."""
-    return _apply_exactly(lambda x, y: x + y, a, b)
+    total = _add_decimals(a, b)
+    return _apply_exactly(lambda x, y: x + y, a, b) if total is None else total
 
 
 def subtract(a: Number, b: Number) -> Number:
     """Return a - b."""
-    return _apply_exactly(lambda x, y: x - y, a, b)
+    total = _add_decimals(a, -b)
+    return _apply_exactly(lambda x, y: x - y, a, b) if total is None else total
 
 
 def multiply(a: Number, b: Number) -> Number:
     """Return a * b."""
-    return _apply_exactly(lambda x, y: x * y, a, b)
+    product = _multiply_decimals(a, b)
+    return _apply_exactly(lambda x, y: x * y, a, b) if product is None else product
 
 
 def divide(a: Number, b: Number) -> Number:
@@ -80,6 +92,42 @@ def floor(a: Number) -> Number:
 def ceil(a: Number) -> Number:
     """Return the smallest integer that is not below a."""
     return _fit_int64(math.ceil(a)) if math.isfinite(a) else a
+
+
+def _add_decimals(a: Number, b: Number) -> float | None:
+    """Return the sum, or None unless both numbers have at most `DIGITS` digits when their points are aligned."""
+    if not _may_be_decimals(a, b):
+        return None
+    (x, x_places), (y, y_places) = _split_decimal(a), _split_decimal(b)
+    places = max(x_places, y_places, 0)
+    if places > MAX_PLACES:
+        return None
+    x *= 10 ** (places - x_places)
+    y *= 10 ** (places - y_places)
+    return _quotient(x + y, 10**places) if max(abs(x), abs(y)) < DECIMAL_END else None
+
+
+def _multiply_decimals(a: Number, b: Number) -> float | None:
+    """Return the product, or None unless it has at most `DIGITS` digits."""
+    if not _may_be_decimals(a, b):
+        return None
+    (x, x_places), (y, y_places) = _split_decimal(a), _split_decimal(b)
+    places = x_places + y_places
+    digits = x * y * 10 ** max(-places, 0)
+    fits = abs(digits) < DECIMAL_END and max(x_places, y_places, places) <= MAX_PLACES
+    return _quotient(digits, 10 ** max(places, 0)) if fits else None
+
+
+def _may_be_decimals(a: Number, b: Number) -> bool:
+    return (isinstance(a, float) or isinstance(b, float)) and 0 < abs(a) < DECIMAL_END and 0 < abs(b) < DECIMAL_END
+
+
+def _split_decimal(number: Number) -> tuple[int, int]:
+    """Return the significant digits of a non-zero number and its decimal places, as (12, -2) for 1200."""
+    mantissa, _, exponent = str(number).partition("e")
+    whole, _, fraction = mantissa.partition(".")
+    digits = (whole + fraction).rstrip("0")
+    return int(digits), len(digits) - len(whole) - int(exponent or 0)
 
 
 def _apply_exactly(operation: Callable[[Any, Any], Any], a: Number, b: Number) -> Number:

@@ -1,4 +1,4 @@
-"""The functions of derived attributes: their argument checks and their evaluation.
+"""The functions of derived attributes, and their evaluation.
 
 A function is applied to each value of an attribute separately. A value of the wrong type yields no result. Functions
 whose names start with ``~`` are internal to the engines and cannot be used in a subscription.
@@ -6,11 +6,9 @@ whose names start with ``~`` are internal to the engines and cannot be used in a
 
 from __future__ import annotations
 
-import math
 import re
 from collections.abc import Callable, Collection, Iterable, Mapping
 from datetime import UTC, datetime, tzinfo
-from difflib import get_close_matches
 from functools import lru_cache
 from operator import attrgetter
 from types import MappingProxyType
@@ -20,14 +18,39 @@ from tocsin.schemas.errors import ValidationError
 from tocsin.schemas.expression import COUNT, FIELDS
 from tocsin.schemas.functions import arithmetic, stems, tags, texts, words
 from tocsin.schemas.functions.addresses import address_key
+from tocsin.schemas.functions.arguments import (
+    AGE_UNITS,
+    Args,
+    check_divisor,
+    check_language,
+    check_none,
+    check_number,
+    check_start_and_length,
+    check_unit,
+    check_zone,
+)
+from tocsin.schemas.functions.domains import (
+    NUMBERS,
+    STRINGS,
+    WHOLE_NUMBERS,
+    WORDS,
+    Domain,
+    InferDomain,
+    NumberDomain,
+    StringDomain,
+    infer_length,
+    infer_remainder,
+    infer_substring,
+    integers,
+)
 from tocsin.schemas.functions.instants import (
     find_zone,
     format_instant,
     from_epoch,
+    parse_event_time,
     parse_instant,
     parse_period_start,
     to_datetime,
-    zone_names,
 )
 from tocsin.schemas.functions.numerals import to_number
 from tocsin.schemas.functions.phrases import Phrase
@@ -36,16 +59,20 @@ from tocsin.schemas.limits import correct_typo
 from tocsin.schemas.traits import Reads
 from tocsin.schemas.values import INT64_MAX, INT64_MIN, Number, Value
 
-Args = tuple[Value, ...]
-
-CALENDAR_PARTS: Final = ("year", "month", "day", "hour", "minute", "second", "weekday", "week")
-"""The functions that extract a part of a time."""
+CALENDAR_PARTS: Final = {
+    "year": integers(1, 9999),
+    "month": integers(1, 12),
+    "day": integers(1, 31),
+    "hour": integers(0, 23),
+    "minute": integers(0, 59),
+    "second": integers(0, 59),
+    "weekday": integers(1, 7),
+    "week": integers(1, 53),
+}
+"""The functions that extract a part of a time, and their results."""
 
 TIME_OF_DAY: Final = "time_of_day"
 """The function that gives the hour and the minute of a time as text, such as ``06:15``."""
-
-AGE_UNITS: Final = {"seconds": 10**6, "minutes": 60 * 10**6, "hours": 3600 * 10**6, "days": 86_400 * 10**6}
-"""The microseconds in each unit of ``age``."""
 
 
 USE_AGE: Final = (
@@ -68,6 +95,8 @@ class Function(NamedTuple):
     ----------
     takes
         The type of value that it accepts: ``str``, ``float`` for any number, or ``object`` for both.
+    returns
+        Its possible results. Predicates outside them are never evaluated, so if in doubt use `NUMBERS` or `STRINGS`.
     usage
         Its syntax, for error messages and help.
     check
@@ -82,11 +111,16 @@ class Function(NamedTuple):
     """
 
     takes: type
+    returns: Domain | InferDomain
     usage: str
     check: Callable[[Args], str | None]
     apply: Callable[[Value, Args], tuple[Value, ...]]
     reads: Reads = Reads.VALUES
     takes_instant: bool = False
+
+    def domain(self, args: Args, source: StringDomain) -> Domain:
+        """Return the possible results for these arguments and possible inputs."""
+        return self.returns(args, source) if callable(self.returns) else self.returns
 
 
 def derived_values(function: str, args: Args, value: Value, time: int | None = None) -> tuple[Value, ...]:
@@ -106,7 +140,7 @@ def derived_values(function: str, args: Args, value: Value, time: int | None = N
     known = FUNCTIONS[function]
     if known.takes is (float if isinstance(value, str) else str) or isinstance(value, bool):
         return ()
-    if known.reads is Reads.TIME and time is not None and (instant := parse_instant(str(value))) is not None:
+    if known.reads is Reads.TIME and time is not None and (instant := parse_event_time(str(value))) is not None:
         return (arithmetic.divide(time - instant, age_unit(args)),)
     return known.apply(value, args)
 
@@ -141,76 +175,19 @@ def propose_function(name: str, known: Collection[str]) -> str:
     return f'did you mean "{near}"?' if near else f"expected one of: {', '.join((*PUBLIC_FUNCTIONS, COUNT))}"
 
 
-def _wrong_count(expected: str, args: Args) -> str:
-    return f"expected {expected} besides the attribute, but found {len(args)} argument{'' if len(args) == 1 else 's'}"
-
-
-def _no_args(args: Args) -> str | None:
-    return _wrong_count("nothing", args) if args else None
-
-
-def _one_number(args: Args) -> str | None:
-    if len(args) != 1:
-        return _wrong_count("one number", args)
-    return None if _is_number(args[0]) else f"the argument {args[0]!r:.40} is not a finite number of at most 64 bits"
-
-
-def _divisor(args: Args) -> str | None:
-    return _one_number(args) or ("cannot divide by zero" if args[0] == 0 else None)
-
-
-def _start_and_length(args: Args) -> str | None:
-    if not 1 <= len(args) <= 2:
-        return _wrong_count("a start and an optional length", args)
-    if not all(_is_number(arg) and arg == int(arg) for arg in args):
-        return "start and length must be integers"
-    if int(args[0]) < 1:
-        return f"the start {args[0]} is less than 1, the position of the first character"
-    return f"the length {args[1]} is negative" if len(args) == 2 and int(args[1]) < 0 else None
-
-
-def _optional_zone(args: Args) -> str | None:
-    if len(args) > 1:
-        return _wrong_count("an optional time zone", args)
-    if not args or (isinstance(args[0], str) and find_zone(args[0]) is not None):
-        return None
-    name = f"{args[0]!s:.40}".title()
-    similar = get_close_matches(name, zone_names(), 5, 0.8)  # the region alone makes America/Boston like Creston
-    near = [zone for zone in similar if correct_typo(name.rpartition("/")[2], [zone.rpartition("/")[2].lower()])]
-    remedy = (
-        f"did you mean '{near[0]}'?" if near else "use a name such as 'Europe/Berlin' or an offset such as '+01:00'"
-    )
-    return f"unknown time zone {args[0]!r:.40}; {remedy}"
-
-
-def _optional_unit(args: Args) -> str | None:
-    if len(args) > 1:
-        return _wrong_count("an optional unit", args)
-    if not args or args[0] in AGE_UNITS:
-        return None
-    return f"unknown unit {args[0]!r:.40}; expected one of: {', '.join(map(repr, AGE_UNITS))}"
-
-
-def _one_language(args: Args) -> str | None:
-    return stems.language_problem(args[0]) if len(args) == 1 else _wrong_count("a language", args)
-
-
-def _is_number(arg: Value) -> bool:
-    if isinstance(arg, float):
-        return math.isfinite(arg)
-    return isinstance(arg, int) and not isinstance(arg, bool) and INT64_MIN <= arg <= INT64_MAX
-
-
-def _numeric(usage: str, function: Callable[[Number], Number]) -> Function:
+def _numeric(usage: str, returns: Domain, function: Callable[[Number], Number]) -> Function:
     def apply(value: Value, args: Args) -> tuple[Value, ...]:
         assert not isinstance(value, str)
         return (function(value),)
 
-    return Function(float, usage, _no_args, apply)
+    return Function(float, returns, usage, check_none, apply)
 
 
 def _binary(
-    usage: str, function: Callable[[Number, Number], Number | None], check: Callable[[Args], str | None] = _one_number
+    usage: str,
+    returns: Domain | InferDomain,
+    function: Callable[[Number, Number], Number | None],
+    check: Callable[[Args], str | None] = check_number,
 ) -> Function:
     def apply(value: Value, args: Args) -> tuple[Value, ...]:
         operand = args[0]
@@ -218,15 +195,15 @@ def _binary(
         assert not isinstance(operand, str)
         return _present(function(value, operand))
 
-    return Function(float, usage, check, apply)
+    return Function(float, returns, usage, check, apply)
 
 
-def _textual(usage: str, function: Callable[[str], Value | None]) -> Function:
+def _textual(usage: str, returns: Domain | InferDomain, function: Callable[[str], Value | None]) -> Function:
     def apply(value: Value, args: Args) -> tuple[Value, ...]:
         assert isinstance(value, str)
         return _present(function(value))
 
-    return Function(str, usage, _no_args, apply)
+    return Function(str, returns, usage, check_none, apply)
 
 
 def _present(result: Value | None) -> tuple[Value, ...]:
@@ -237,14 +214,14 @@ def _no_result(value: Value, args: Args) -> tuple[Value, ...]:
     return ()
 
 
-def _zone(args: Args) -> tzinfo | None:
-    return find_zone(str(args[0])) if args else None
+def _zone(args: Args) -> tzinfo:
+    return (find_zone(str(args[0])) if args else None) or UTC
 
 
 def _local_time(text: str, args: Args) -> datetime | None:
     zone = _zone(args)
     microseconds = parse_instant(text, zone)
-    return None if microseconds is None else to_datetime(microseconds, zone or UTC)
+    return None if microseconds is None else to_datetime(microseconds, zone)
 
 
 _recent_local_time = lru_cache(128)(_local_time)
@@ -254,7 +231,7 @@ _SHORT_TIME: Final = 100
 """Longer texts are not kept in the cache."""
 
 
-def _calendar(name: str) -> Function:
+def _calendar(name: str, returns: Domain) -> Function:
     computed: dict[str, Callable[[datetime], Value]] = {
         "weekday": datetime.isoweekday,
         "week": lambda time: time.isocalendar().week,
@@ -267,11 +244,11 @@ def _calendar(name: str) -> Function:
         time = (_recent_local_time if len(text) <= _SHORT_TIME else _local_time)(text, args)
         return () if time is None else (read(time),)
 
-    return Function(str, f"{name}(attribute[, zone])", _optional_zone, apply, takes_instant=True)
+    return Function(str, returns, f"{name}(attribute[, zone])", check_zone, apply, takes_instant=True)
 
 
 def _to_time(value: Value, args: Args) -> tuple[Value, ...]:
-    return _formatted(parse_instant(str(value), _zone(args) or UTC))
+    return _formatted(parse_instant(str(value), _zone(args)))
 
 
 def _period_start(value: Value, args: Args) -> tuple[Value, ...]:
@@ -283,11 +260,16 @@ def _epoch(name: str, unit: int) -> Function:
         assert not isinstance(value, str)
         return _formatted(from_epoch(value, unit))
 
-    return Function(float, f"{name}(attribute)", _no_args, apply)
+    return Function(float, STRINGS, f"{name}(attribute)", check_none, apply)
 
 
 def _formatted(microseconds: int | None) -> tuple[Value, ...]:
     return () if microseconds is None else _present(format_instant(microseconds))
+
+
+def _number_text(value: Value, args: Args) -> tuple[Value, ...]:
+    is_whole = isinstance(value, float) and value.is_integer() and INT64_MIN <= value <= INT64_MAX
+    return (str(int(value) if is_whole else value),)
 
 
 def _substring(value: Value, args: Args) -> tuple[Value, ...]:
@@ -297,7 +279,9 @@ def _substring(value: Value, args: Args) -> tuple[Value, ...]:
 
 
 def _words(usage: str, signs: bool) -> Function:
-    return Function(str, usage, _no_args, lambda text, args: tuple(dict.fromkeys(words.split(str(text), signs))))
+    return Function(
+        str, WORDS, usage, check_none, lambda text, args: tuple(dict.fromkeys(words.split(str(text), signs)))
+    )
 
 
 def _stems(value: Value, args: Args) -> tuple[Value, ...]:
@@ -319,29 +303,39 @@ def _phrases(value: Value, args: Args) -> tuple[Value, ...]:
 
 PUBLIC_FUNCTIONS: Final[Mapping[str, Function]] = MappingProxyType(
     {
-        "mod": _binary("attribute % number or mod(attribute, number)", arithmetic.mod, _divisor),
-        "add": _binary("attribute + number", arithmetic.add),
-        "subtract": _binary("attribute - number", arithmetic.subtract),
-        "multiply": _binary("attribute * number", arithmetic.multiply),
-        "divide": _binary("attribute / number", arithmetic.divide, _divisor),
-        "abs": _numeric("abs(attribute)", arithmetic.absolute),
-        "round": _numeric("round(attribute)", arithmetic.round_half_away),
-        "floor": _numeric("floor(attribute)", arithmetic.floor),
-        "ceil": _numeric("ceil(attribute)", arithmetic.ceil),
-        "lower": _textual("lower(attribute)", str.lower),
-        "upper": _textual("upper(attribute)", str.upper),
-        "substring": Function(str, "substring(attribute, start[, length])", _start_and_length, _substring),
-        "length": _textual("length(attribute)", len),
-        "unaccent": _textual("unaccent(attribute)", words.unaccent),
-        "words": Function(str, "words(attribute)", _no_args, lambda text, args: texts.tokens(str(text), "words")),
-        stems.STEM: Function(str, "stem(attribute, 'english')", _one_language, _stems),
-        **{part: _calendar(part) for part in (*CALENDAR_PARTS, TIME_OF_DAY)},
-        "to_time": Function(str, "to_time(attribute[, zone])", _optional_zone, _to_time, takes_instant=True),
-        "period_start": Function(str, "period_start(attribute)", _no_args, _period_start, takes_instant=True),
-        "age": Function(str, "age(attribute[, unit])", _optional_unit, _no_result, Reads.TIME, takes_instant=True),
+        "mod": _binary("attribute % number or mod(attribute, number)", infer_remainder, arithmetic.mod, check_divisor),
+        "add": _binary("attribute + number", NUMBERS, arithmetic.add),
+        "subtract": _binary("attribute - number", NUMBERS, arithmetic.subtract),
+        "multiply": _binary("attribute * number", NUMBERS, arithmetic.multiply),
+        "divide": _binary("attribute / number", NUMBERS, arithmetic.divide, check_divisor),
+        "abs": _numeric("abs(attribute)", NumberDomain(low=0), arithmetic.absolute),
+        "round": _numeric("round(attribute)", WHOLE_NUMBERS, arithmetic.round_half_away),
+        "floor": _numeric("floor(attribute)", WHOLE_NUMBERS, arithmetic.floor),
+        "ceil": _numeric("ceil(attribute)", WHOLE_NUMBERS, arithmetic.ceil),
+        "lower": _textual("lower(attribute)", StringDomain((str.lower,)), str.lower),
+        "upper": _textual("upper(attribute)", StringDomain((str.upper,)), str.upper),
+        "substring": Function(
+            str, infer_substring, "substring(attribute, start[, length])", check_start_and_length, _substring
+        ),
+        "length": _textual("length(attribute)", infer_length, len),
+        "unaccent": _textual("unaccent(attribute)", STRINGS, words.unaccent),
+        "words": Function(
+            str, WORDS, "words(attribute)", check_none, lambda text, args: texts.tokens(str(text), "words")
+        ),
+        stems.STEM: Function(str, STRINGS, "stem(attribute, 'english')", check_language, _stems),
+        **{part: _calendar(part, returns) for part, returns in CALENDAR_PARTS.items()},
+        TIME_OF_DAY: _calendar(TIME_OF_DAY, STRINGS),
+        "to_time": Function(str, STRINGS, "to_time(attribute[, zone])", check_zone, _to_time, takes_instant=True),
+        "period_start": Function(
+            str, STRINGS, "period_start(attribute)", check_none, _period_start, takes_instant=True
+        ),
+        "age": Function(str, NUMBERS, "age(attribute[, unit])", check_unit, _no_result, Reads.TIME, takes_instant=True),
         "from_epoch_seconds": _epoch("from_epoch_seconds", 1_000_000),
         "from_epoch_millis": _epoch("from_epoch_millis", 1_000),
-        "to_number": Function(object, "to_number(attribute)", _no_args, lambda value, args: _present(to_number(value))),
+        "to_number": Function(
+            object, NUMBERS, "to_number(attribute)", check_none, lambda value, args: _present(to_number(value))
+        ),
+        "number_text": Function(float, STRINGS, "number_text(attribute)", check_none, _number_text),
     }
 )
 """The functions that a subscription may apply to any attribute."""
@@ -349,23 +343,25 @@ PUBLIC_FUNCTIONS: Final[Mapping[str, Function]] = MappingProxyType(
 FUNCTIONS: Final[Mapping[str, Function]] = MappingProxyType(
     {
         **PUBLIC_FUNCTIONS,
-        COUNT: Function(object, "count(name)", _no_args, _no_result, Reads.STRUCTURE),
-        FIELDS: Function(object, "name.* or *", _no_args, _no_result, Reads.FIELDS),
-        "~fold": _textual("~fold", texts.fold),
-        "~reverse": _textual("~reverse", lambda text: text[::-1]),
-        "~instant": _textual("~instant", parse_instant),
-        "~version": _textual("~version", version_key),
-        "~address": _textual("~address", address_key),
-        "~whole": _textual("~whole", lambda text: words.normalise(text) or None),
-        "~joined": _textual("~joined", words.joined),
-        "~signed_joined": _textual("~signed_joined", lambda text: words.joined(text, signs=True)),
-        "~undivided_joined": _textual("~undivided_joined", words.undivided_joined),
-        "~gapless": _textual("~gapless", lambda joined: joined.replace(2 * words.SEPARATOR, words.SEPARATOR)),
+        COUNT: Function(object, integers(low=0), "count(name)", check_none, _no_result, Reads.STRUCTURE),
+        FIELDS: Function(object, STRINGS, "name.* or *", check_none, _no_result, Reads.FIELDS),
+        "~fold": _textual("~fold", StringDomain((texts.fold,)), texts.fold),
+        "~reverse": _textual("~reverse", lambda args, source: source, lambda text: text[::-1]),
+        "~instant": _textual("~instant", integers(), parse_event_time),
+        "~version": _textual("~version", STRINGS, version_key),
+        "~address": _textual("~address", STRINGS, address_key),
+        "~whole": _textual("~whole", STRINGS, lambda text: words.normalise(text) or None),
+        "~joined": _textual("~joined", STRINGS, words.joined),
+        "~signed_joined": _textual("~signed_joined", STRINGS, lambda text: words.joined(text, signs=True)),
+        "~undivided_joined": _textual("~undivided_joined", STRINGS, words.undivided_joined),
+        "~gapless": _textual("~gapless", STRINGS, lambda joined: joined.replace(2 * words.SEPARATOR, words.SEPARATOR)),
         "~words": _words("~words", signs=False),
         "~signed_words": _words("~signed_words", signs=True),
-        "~tags": Function(str, "~tags", _no_args, lambda text, args: tuple(dict.fromkeys(tags.find_tags(str(text))))),
-        "~stem": Function(str, "~stem", _one_language, _stem),
-        "~phrases": Function(str, "~phrases", _one_number, _phrases),
+        "~tags": Function(
+            str, STRINGS, "~tags", check_none, lambda text, args: tuple(dict.fromkeys(tags.find_tags(str(text))))
+        ),
+        "~stem": Function(str, STRINGS, "~stem", check_language, _stem),
+        "~phrases": Function(str, STRINGS, "~phrases", check_number, _phrases),
     }
 )
 """All functions: also those of a plain name, and the internal ones for case folding, reversal, sort keys and tokens."""

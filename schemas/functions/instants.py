@@ -13,7 +13,10 @@ from tocsin.schemas.values import Number
 
 EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
 
-END_OF_1970 = 365 * 86_400_000_000
+DAY = 86_400_000_000
+"""A day in microseconds."""
+
+END_OF_1970 = 365 * DAY
 """An epoch that is read in too small a unit gives an instant before this."""
 
 _OFFSET = r"[Zz]|UTC|GMT|[+-]\d\d(?::?\d\d)?"
@@ -36,7 +39,7 @@ _BASIC = re.compile(
 
 _PERIOD = re.compile(rf"(\d{{4}})(?:(-\d\d)(?:(-\d\d[Tt ]\d\d)({_OFFSET})?)?)?", re.ASCII)
 
-_DAY = 86_400
+_DAY_SECONDS = 86_400
 _EPOCH_DAY = EPOCH.toordinal()
 
 
@@ -71,8 +74,14 @@ def parse_instant(text: str, zone: tzinfo | None = None) -> int | None:
         return None
     shift = zone.utcoffset(local)
     assert shift is not None
-    seconds += (local.toordinal() - _EPOCH_DAY - shift.days) * _DAY + hours * 3600 + minutes * 60 - shift.seconds
+    days = local.toordinal() - _EPOCH_DAY - shift.days
+    seconds += days * _DAY_SECONDS + hours * 3600 + minutes * 60 - shift.seconds
     return seconds * 1_000_000 + (int(fraction[:6].ljust(6, "0")) if fraction else 0)
+
+
+def parse_event_time(text: str) -> int | None:
+    """Parse a value of an event like `parse_instant`. Without a zone it is in UTC, as a filter's literal is."""
+    return parse_instant(text, UTC)
 
 
 def is_date(text: str) -> bool:

@@ -85,6 +85,11 @@ def fields_at(document: Document, path: str) -> list[Any]:
     return (document if isinstance(document, IndexedDocument) else IndexedDocument(document)).find(path)
 
 
+def has_object(document: Document, path: str) -> bool:
+    """Return whether there is an object at a path, directly or in an array."""
+    return any(isinstance(item, dict) for item in items_of(fields_at(document, path)))
+
+
 def _list_members(fields: Document) -> Iterable[tuple[str, Any]]:
     """Return the members of an object under names without dots.
 

@@ -14,8 +14,11 @@ import regex
 
 from tocsin.schemas.functions.word_parts import divide, divide_with_gaps, fold_i, join_katakana
 
-REVISION: Final = 4
-"""The revision of these rules. Segments record it, and those of an earlier one are rebuilt."""
+REVISION: Final = 5
+"""The revision of the rules that a segment's index depends on. Segments record it, and earlier ones are rebuilt.
+
+Revision 4 last changed the words. Revision 5 changed arithmetic, ``[^`` and ``is null``.
+"""
 
 SEPARATOR: Final = "\n"
 """A character that no word contains."""

@@ -16,6 +16,7 @@ from tocsin.schemas.imports.bool_options import get_choice, get_slop, has_analyz
 from tocsin.schemas.imports.bool_places import convert_box, convert_distance
 from tocsin.schemas.imports.bool_presence import allow_omitted, has_value
 from tocsin.schemas.imports.bool_texts import TextSearch, check_terms
+from tocsin.schemas.imports.bool_unquoted import with_unquoted
 from tocsin.schemas.imports.bool_values import as_text, equals_any, in_range, unquote_exactly
 from tocsin.schemas.imports.lucene_patterns import check_pattern, re2_pattern
 from tocsin.schemas.imports.parts import (
@@ -148,7 +149,8 @@ def _range(field: Field, options: Options, path: str, context: Context) -> Expre
 def _prefix(field: Field, options: Options, path: str, context: Context) -> Expression:
     text = _pattern(field, options.get("value"), path, context)
     ignore_case = get_flag(options, "case_insensitive", path)
-    return text_leaf(StartsWith, field.terms, _fold(field, text, ignore_case), ignore_case)
+    test = text_leaf(StartsWith, field.terms, _fold(field, text, ignore_case), ignore_case)
+    return with_unquoted(field, test, path, context)
 
 
 def _wildcard(field: Field, options: Options, path: str, context: Context) -> Expression:
@@ -160,7 +162,9 @@ def _wildcard(field: Field, options: Options, path: str, context: Context) -> Ex
         pattern = _LITERAL.sub(lambda run: literal_glob(_fold(field, _ESCAPE.sub(r"\1", run[0]), ignore_case)), pattern)
     else:
         pattern = escape_for_glob(field.normalise(pattern), "[")
-    return text_leaf(Glob, field.terms, pattern, ignore_case)
+        # A filter would reject an escaped letter or digit.
+        pattern = _ESCAPE.sub(lambda found: found[1] if found[1].isalnum() else found[0], pattern)
+    return with_unquoted(field, text_leaf(Glob, field.terms, pattern, ignore_case), path, context)
 
 
 def _regexp(field: Field, options: Options, path: str, context: Context) -> Expression:
@@ -176,7 +180,7 @@ def _regexp(field: Field, options: Options, path: str, context: Context) -> Expr
             break
     test = Matches(field.terms, ("(?i)" if ignore_case else "") + f"(?s:{pattern})")
     check_pattern(test, path)
-    return test
+    return with_unquoted(field, test, path, context)
 
 
 def _pattern(field: Field, found: Any, path: str, context: Context) -> str:

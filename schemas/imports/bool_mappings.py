@@ -29,6 +29,7 @@ from tocsin.schemas.imports.parts import (
 )
 from tocsin.schemas.limits import DEFAULT_LIMITS, NO_LIMITS, describe_value
 from tocsin.schemas.validation.cost import active_meter
+from tocsin.schemas.validation.rejections import Rejection, reject_if
 
 _TYPES: Final = {
     "keyword": "keyword constant_keyword wildcard flattened flat_object",
@@ -151,6 +152,8 @@ class Context:
         The path of the enclosing ``nested`` query, or "". Attributes are relative to it.
     scored
         Whether boosts become weights. Nothing scores inside `Element` and `AtLeast`.
+    is_partial
+        Whether the subscription's mode counts predicates, so that a clause must not gain any.
     ambiguities
         Collects a message and a path for each part that may mean something else in Elasticsearch.
     leaves
@@ -160,6 +163,7 @@ class Context:
     fields: Mapping[str, Field] = field(default_factory=dict)
     nested: str = ""
     scored: bool = True
+    is_partial: bool = False
     ambiguities: list[tuple[str, str]] = field(default_factory=list)
     leaves: LeafCount = field(default_factory=LeafCount)
     _known: dict[tuple[str, ...], Any] = field(default_factory=dict)
@@ -223,7 +227,7 @@ class Context:
         return names
 
     def note_ambiguity(self, message: str, path: str) -> None:
-        """Record that the part at ``path`` was converted by a guess."""
+        """Record that the part at ``path`` was converted by a guess, or with a `Rejection` that it is wrong."""
         self.ambiguities.append((message, path))
 
     def enter_nested(self, name: str, path: str) -> Context:
@@ -243,7 +247,7 @@ class Context:
             )
         return name[len(self.nested) + 1 :] if self.nested else name
 
-    def readings(self, name: str, path: str) -> list[tuple[Field, Context]]:
+    def readings(self, name: str, path: str, reads_terms: bool = True) -> list[tuple[Field, Context]]:
         """Return the fields that a name can mean, each with the context in which to convert the query on it.
 
         An unmapped ``x.keyword`` is usually the multi-field of ``x``, but can be a field of the object ``x``. Since
@@ -251,6 +255,9 @@ class Context:
         """
         found = self._mapped(name, path)
         if found is not None:
+            is_analysis = isinstance(found.caveat, Rejection)
+            if found.caveat is not None and (reads_terms or not is_analysis):
+                self.note_ambiguity(reject_if(is_analysis, f"{name!r:.60} {found.caveat}"), path)
             return [(found._replace(name=self.relative(found.name, path)), self)]
         if name in _METADATA_FIELDS or "*" in name:
             self.note_ambiguity(
@@ -287,8 +294,6 @@ class Context:
                 "clause in a nested query with the field's path",
                 path,
             )
-        if found.caveat is not None:
-            self.note_ambiguity(f"{name!r:.60} {found.caveat}", path)
         return found
 
     def _included(self, nested: str) -> bool:
@@ -398,8 +403,9 @@ def _caveat(found: Field, settings: IndexSettings) -> str | None:
     if options.get("search_quote_analyzer") not in _REPRODUCED_OPTIONS["analyzer"]:
         custom = f"search_quote_analyzer {describe_value(options['search_quote_analyzer'])}"
     if custom is not None:
-        return (
-            f"uses the index's {custom}, which Tocsin cannot reproduce; query another field, or remove the definition"
+        return Rejection(
+            f"uses the index's {custom}, which Tocsin cannot reproduce; query another field, remove the definition, or "
+            "write a filter with stem() or unaccent()"
         )
     if options.get("position_increment_gap") in (0, "0"):
         return "has no position_increment_gap, but Tocsin finds a phrase only within one value; remove the option"

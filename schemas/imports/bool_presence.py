@@ -39,7 +39,7 @@ def convert_exists(name: str, path: str, context: Context) -> Expression:
     if "*" in name and context.fields:
         return combine(Or, [convert_exists(found, path, context) for found in context.select(name)])
     tests: list[Expression] = []
-    for field, _ in context.readings(name, path):
+    for field, _ in context.readings(name, path, reads_terms=False):
         if not field.is_searchable:
             continue
         if field.kind not in ("object", "nested"):

@@ -23,6 +23,7 @@ from tocsin.schemas.imports.query_strings.queries import QUERIES
 from tocsin.schemas.limits import DEFAULT_LIMITS, describe_value
 from tocsin.schemas.validation.check import check_expression
 from tocsin.schemas.validation.cost import CostMeter
+from tocsin.schemas.validation.rejections import Rejection, raise_first_rejection
 
 CLAUSES: Final = ("must", "filter", "should", "must_not", "minimum_should_match")
 
@@ -58,6 +59,7 @@ def from_bool_query(query: Any, mapping: Any = None, strict: bool = False) -> Ex
         context = Context({} if mapping is None else read_mapping(mapping, "mapping"))
         expression, messages = convert_query(query, context, strict, "$")
         check_expression(expression)
+    raise_first_rejection(messages)
     for message in messages:
         warnings.warn(message, AmbiguousQueryWarning, stacklevel=2)
     return expression
@@ -71,10 +73,15 @@ def convert_query(query: Any, context: Context, strict: bool, path: str) -> tupl
         if isinstance(query, dict) and query.keys() == {wrapper} and isinstance(query[wrapper], kind):
             query, path = query[wrapper], f"{path}.{wrapper}"
     expression = _filter_list(query, path, context) if isinstance(query, list) else _query(query, path, context, 0)
-    errors = [ValidationError("import.ambiguous", *ambiguity) for ambiguity in dict.fromkeys(context.ambiguities)]
-    if strict and errors:
-        raise errors[0]
-    return expression, list(map(str, errors))
+    if strict and context.ambiguities:
+        raise ValidationError("import.ambiguous", *map(str, context.ambiguities[0]))
+    return expression, [_place(*ambiguity) for ambiguity in dict.fromkeys(context.ambiguities)]
+
+
+def _place(message: str, path: str) -> str:
+    if isinstance(message, Rejection):
+        return Rejection(message, "import.unsupported", path)
+    return f"{message} (at {path})" if path else message
 
 
 def _filter_list(items: list[Any], path: str, context: Context) -> Expression:

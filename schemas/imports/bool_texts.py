@@ -8,10 +8,11 @@ from typing import Final
 
 import regex
 
-from tocsin.schemas.expression import And, Contains, Expression, Keywords, Near, Or, StartsWith
+from tocsin.schemas.expression import And, Contains, Expression, In, Keywords, Near, Or, StartsWith
 from tocsin.schemas.functions.texts import split_words
 from tocsin.schemas.imports.bool_clauses import Clause, Occur, Query, any_of, collect_tests
 from tocsin.schemas.imports.bool_mappings import Context, Field, check_kind
+from tocsin.schemas.imports.bool_unquoted import with_unquoted
 from tocsin.schemas.imports.bool_values import (
     as_text,
     equals_any,
@@ -23,6 +24,7 @@ from tocsin.schemas.imports.bool_values import (
 from tocsin.schemas.imports.parts import TypeMismatch, combine, text_leaf, unsupported_error
 from tocsin.schemas.limits import describe_value
 from tocsin.schemas.validation.record_leaves import MAX_DISTANCE
+from tocsin.schemas.validation.rejections import Rejection
 from tocsin.schemas.values import Value
 
 _POSITION_GAP: Final = 100
@@ -129,14 +131,15 @@ class TextSearch:
         if _EMOJI.fullmatch(term):
             return Contains(field.attribute, term)
         values = unquote_exactly(term) if written is None else unquote_term(as_text(written))
-        exact = [self.whole_value(field._replace(kind=None), one) for one in values]
+        exact = [In(field.attribute, (one,)) for one in values]
         return any_of([*exact, Keywords(field.attribute, any=(term,))])
 
     def prefix(self, field: Field, term: str) -> Expression:
         """Return the test for a term that begins with the given one."""
         check_kind(field, ("keyword", "text"), self.path)
-        terms = (field if field.kind else field._replace(kind="text")).terms
-        return text_leaf(StartsWith, terms, field.normalise(term), False)
+        mapped = field if field.kind else field._replace(kind="text")
+        test = text_leaf(StartsWith, mapped.terms, field.normalise(term), False)
+        return with_unquoted(mapped, test, self.path, self.context)
 
     def whole_value(self, field: Field, value: Value) -> Expression:
         """Return the test for a value that is not analysed."""
@@ -192,7 +195,7 @@ class TextSearch:
 
 
 def check_terms(text: str, path: str, context: Context) -> None:
-    """Warn if Elasticsearch's standard analyser finds other terms in a text than Tocsin finds words."""
+    """Note if Elasticsearch's standard analyser finds other terms in a text than Tocsin finds words."""
     if emoji := _EMOJI.search(text):
         context.note_ambiguity(
             f"the emoji {emoji[0]!r:.40} is a term in Elasticsearch, but not a word in Tocsin, so it can be found only "
@@ -200,8 +203,8 @@ def check_terms(text: str, path: str, context: Context) -> None:
             path,
         )
     if _UNSPACED.search(text):
-        context.note_ambiguity(
+        message = (
             f"Elasticsearch does not split the script of {describe_value(text)}, but Tocsin takes each character as a "
-            "word; use a phrase, which finds the characters in a row",
-            path,
+            'word; query a keyword field, or write a filter with "has", which finds the characters in a row'
         )
+        context.note_ambiguity(Rejection(message), path)

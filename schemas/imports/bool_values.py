@@ -20,6 +20,7 @@ from tocsin.schemas.functions.addresses import address_key, covering_networks, p
 from tocsin.schemas.imports.bool_clauses import collect_tests
 from tocsin.schemas.imports.bool_dates import check_absolute, date_range, looks_like_date
 from tocsin.schemas.imports.bool_mappings import Context, Field, check_kind
+from tocsin.schemas.imports.bool_unquoted import with_unquoted
 from tocsin.schemas.imports.parts import TypeMismatch, combine, expect_network, unsupported_error
 from tocsin.schemas.limits import DEFAULT_LIMITS, describe_value
 from tocsin.schemas.values import INT64_MAX, INT64_MIN, Number, Value, distinct_values
@@ -93,7 +94,8 @@ def _unmapped_equals_any(
             guessed.setdefault(kind, []).append(value)
     for kind, (first, *_) in guessed.items():
         note_two_readings(field, first, kind, path, context)
-    tests = [_in(field.attribute, [*values, *(one for value in values for one in unquote_term(value))], weight)]
+    respelt = (one for value in values for one in (*unquote_term(value), as_text(value)))
+    tests = [_in(field.attribute, [*values, *respelt], weight)]
     tests += _on_dates(field, guessed.get("date", ()), path)
     if "ip" in guessed:
         tests.append(equals_any(field._replace(kind="ip"), guessed["ip"], None, path, context))
@@ -134,7 +136,9 @@ def in_range(
         return _range(Derive("to_number", field.attribute), numbers)
     written = {name: as_text(bound) for name, bound in bounds.items()}
     folded = {name: field.normalise(bound) for name, bound in written.items()}
-    return _range(field.terms, written if field.kind == "text" and not is_ordered(folded) else folded)
+    ends = written if field.kind == "text" and not is_ordered(folded) else folded
+    test = _range(field.terms, ends)
+    return with_unquoted(field, test, path, context) if is_ordered(ends) else test
 
 
 def _is_rounded(end: str, bound: Value) -> bool:
@@ -149,10 +153,13 @@ def _unmapped_range(field: Field, bounds: Mapping[str, Value], path: str, contex
         check_absolute(bound, path)
     texts = [bound for bound in bounds.values() if isinstance(bound, str)]
     numbers = {name: number for name, bound in bounds.items() if (number := _as_number(bound)) is not None}
-    if texts and len(numbers) == len(bounds):
-        note_two_readings(field, texts[0], "number", path, context)
-        readings: list[Mapping[str, Value]] = [numbers, bounds] if len(texts) == len(bounds) else [numbers]
-        return combine(Or, [_range(field.attribute, one) for one in [*filter(is_ordered, readings)] or readings])
+    if len(numbers) == len(bounds):
+        readings: list[tuple[Attribute, Mapping[str, Value]]] = [(Derive("to_number", field.attribute), numbers)]
+        if texts:
+            note_two_readings(field, texts[0], "number", path, context)
+        if len(texts) == len(bounds):
+            readings.append((field.attribute, bounds))
+        return combine(Or, [_range(*one) for one in [one for one in readings if is_ordered(one[1])] or readings])
     if len(texts) == len(bounds) and {(address_key(text) or "")[:1] for text in texts} in ({"4"}, {"6"}):
         context.note_ambiguity(
             f"the bounds are compared as IP addresses, but a keyword field would compare them as strings; pass a "
@@ -160,6 +167,8 @@ def _unmapped_range(field: Field, bounds: Mapping[str, Value], path: str, contex
             path,
         )
         return _address_range(field.attribute, bounds, path)
+    if len(texts) == len(bounds):  # only a string field takes such bounds
+        return in_range(field._replace(kind="keyword"), bounds, {}, path, context)
     return _range(field.attribute, bounds)
 
 

@@ -11,6 +11,7 @@ from tocsin.schemas.expression import Attribute, Derive
 from tocsin.schemas.functions.derived import TIME_OF_DAY
 from tocsin.schemas.limits import describe_value
 from tocsin.schemas.predicates import chains_of
+from tocsin.schemas.validation.rejections import reject_if, rejections_first
 
 _CYCLES: Final = {
     "month": (1, 12),
@@ -54,12 +55,25 @@ def describe_impossible_part(leaf: Any, function: str) -> str | None:
     if function not in _CYCLES:
         return None
     low, high = _CYCLES[function]
+    messages = []
     for path, value in _compared(leaf):
         is_loose = path in (".gt", ".lt") or (path == ".le" and not isinstance(value, str) and value > high)
         if isinstance(value, str | bool) or not (is_loose or low <= value <= high):
             days = ", from Monday to Sunday" * (function == "weekday")
-            return f"{function}() gives the numbers {low} to {high}{days}, and never {describe_value(value)}; use those"
-    return None
+            problem = f"{function}() gives the numbers {low} to {high}{days}, and never {describe_value(value)}"
+            remedy = "write 7 for Sunday" if days and value == 0 else "use those"
+            messages.append(reject_if(_is_proven(leaf, function, path, value), f"{problem}; {remedy}"))
+    return next(iter(rejections_first(messages)), None)
+
+
+def _is_proven(leaf: Any, function: str, path: str, value: Any) -> bool:
+    """Return whether a predicate misses what an impossible value stands for. ``in (0, 6, 7)`` has Sunday as 7 too."""
+    if isinstance(value, str | bool):
+        return not any(type(other) in (int, float) for _, other in _compared(leaf))
+    if not path.startswith(".values"):  # another bound beyond the cycle only leaves the range open
+        return function == "weekday" and (path, value) == (".ge", 0) and 0 < (leaf.le or (leaf.lt or 0) - 1) < 7
+    low, high = _CYCLES[function]
+    return (value - low) % (high - low + 1) + low not in leaf.values
 
 
 def describe_winter_zone(attribute: Attribute) -> str | None:

@@ -90,11 +90,10 @@ class CostMeter:
     def __exit__(self, *error: object) -> None:
         _ACTIVE.reset(self._tokens.pop())
 
-    @staticmethod
-    def for_limits(limits: Limits) -> CostMeter | None:
-        """Return the meter that validation must charge, or None if the cost is not limited."""
-        meter = active_meter(limits)
-        return meter if meter._limit < NO_LIMITS.cost else None
+    @property
+    def is_limited(self) -> bool:
+        """Whether the cost has a limit, without which validation need not charge this meter."""
+        return self._limit < NO_LIMITS.cost
 
     def spend(self, steps: float, remedy: str, path: str = "") -> None:
         """Add work before it is done, or raise ``subscription.too_costly``."""

@@ -13,6 +13,7 @@ from tocsin.schemas.functions import words
 from tocsin.schemas.functions.instants import format_instant, parse_instant
 from tocsin.schemas.functions.stems import STEM
 from tocsin.schemas.functions.texts import glob_ignoring_case, glob_regex, tokens
+from tocsin.schemas.validation.rejections import reject_if
 
 TIME_FUNCTIONS: Final = ("to_time", "period_start", "from_epoch_seconds", "from_epoch_millis")
 IGNORES_CASE: Final = re.compile(r"\(\?[a-zA-Z]*i")
@@ -31,7 +32,17 @@ _REGEX_PIECE: Final = re.compile(
 
 def describe_impossible_text(leaf: Any, call: Derive) -> str | None:
     """Return a message for the first such text. A prefix, suffix or pattern need only fit inside a result."""
-    texts = dict.fromkeys(_wanted_texts(leaf))
+    message = _describe_first(leaf, call)
+    return message and reject_if(not has_alternatives(leaf), message)
+
+
+def has_alternatives(leaf: Any) -> bool:
+    """Return whether a regular expression may match without some of its `wanted_texts`."""
+    return isinstance(leaf, Matches) and "|" in leaf.pattern
+
+
+def _describe_first(leaf: Any, call: Derive) -> str | None:
+    texts = dict.fromkeys(wanted_texts(leaf))
     is_whole = hasattr(leaf, "values")
     functions: list[str] = []
     inner: Attribute = call
@@ -44,18 +55,18 @@ def describe_impossible_text(leaf: Any, call: Derive) -> str | None:
             return message
         # A filter that lists both spellings finds what its author meant.
         if "unaccent" in functions and call.function != STEM and (bare := words.unaccent(text)) not in texts:
-            return f"unaccent() removes accents, so no result has {text!r:.60}; write {_quote(bare)}"
+            return f"unaccent() removes accents, so no result has {text!r:.60}; write {quote(bare)}"
         if splitter is None:
             continue
         folded = words.prepare(text)
         if not _fits_in_word(folded, is_whole and call.function == "words"):
             return f'{splitter}() gives single words, never {text!r:.60}; use "has" or "contains" on the text itself'
         if folded not in texts and "upper" not in functions[: functions.index(splitter)]:
-            return f"{splitter}() folds its results, so none has {text!r:.60}; write {_quote(folded)}"
+            return f"{splitter}() folds its results, so none has {text!r:.60}; write {quote(folded)}"
     return None
 
 
-def _quote(text: str) -> str:
+def quote(text: str) -> str:
     """Write a text as a filter does. `repr` would put one with an apostrophe in double quotes, which mark a name."""
     return "'" + text[:60].replace("'", "''") + "'"
 
@@ -76,7 +87,7 @@ def _fits_in_word(text: str, is_whole: bool) -> bool:
     return any(text in word for before, after in pairs for word in words.undivided(before + text + after))
 
 
-def _wanted_texts(leaf: Any) -> list[str]:
+def wanted_texts(leaf: Any) -> list[str]:
     """Return the texts that a leaf looks for, folded if it ignores case."""
     if isinstance(leaf, Matches):
         return _required_texts(leaf.pattern)

@@ -24,7 +24,14 @@ from tocsin.schemas.functions.structure import parents_of
 from tocsin.schemas.predicates import chains_of, iterate_leaves
 from tocsin.schemas.records import Event
 from tocsin.schemas.validation.calendar import describe_impossible_part, describe_winter_zone
-from tocsin.schemas.validation.impossible_texts import IGNORES_CASE, describe_impossible_text
+from tocsin.schemas.validation.impossible_texts import (
+    IGNORES_CASE,
+    describe_impossible_text,
+    has_alternatives,
+    quote,
+    wanted_texts,
+)
+from tocsin.schemas.validation.rejections import Rejection, reject_if, rejections_first
 
 MAX_WARNINGS: Final = 5
 
@@ -100,12 +107,14 @@ def drop_refuted(warnings: Iterable[str], events: Iterable[Event]) -> list[str]:
 
 def _backslash(pattern: str) -> str | None:
     needless = (found for found in _GLOB_ESCAPE.finditer(pattern) if found[1] not in _GLOB_SPECIAL)
-    if (found := next(needless, None) or _DRIVE_AND_WILDCARD.match(pattern)) is None:
+    found = min(needless, key=lambda one: not one[1].isalnum(), default=None) or _DRIVE_AND_WILDCARD.match(pattern)
+    if found is None:
         return None
-    return (
+    message = (
         f"in a glob pattern, the backslash before {found[1]!r} escapes that character and matches nothing itself; "
         "to match a backslash, write \\\\"
     )
+    return reject_if(found[1].isalnum(), message, "pattern.syntax")
 
 
 def _impossible_result(leaf: Any, attribute: Derive) -> str | None:
@@ -113,8 +122,8 @@ def _impossible_result(leaf: Any, attribute: Derive) -> str | None:
         return _name_read_as_arithmetic(leaf, attribute)
     if attribute.function == STEM and type(leaf) is In and (message := _unstemmed_value(leaf, str(attribute.args[0]))):
         return message
-    message = describe_impossible_part(leaf, attribute.function) or _wrong_case(leaf, attribute)
-    return message or describe_impossible_text(leaf, attribute)
+    of_part, of_case = describe_impossible_part(leaf, attribute.function), _wrong_case(leaf, attribute)
+    return next(iter(rejections_first((of_part, of_case, describe_impossible_text(leaf, attribute)))), None)
 
 
 def _name_read_as_arithmetic(leaf: Any, attribute: Derive) -> str | None:
@@ -149,10 +158,17 @@ def _wrong_case(leaf: Any, attribute: Derive) -> str | None:
         attribute = attribute.of
     if (change := _CASE_FUNCTIONS.get(attribute.function)) is None or getattr(leaf, "ignore_case", False):
         return None
+    case = "upper" if change is str.upper else "lower"
+    problem = f"{attribute.function}() gives only {case} case, but"
+    is_loose = has_alternatives(leaf) or (isinstance(leaf, Matches) and IGNORES_CASE.search(leaf.pattern))
+    required = dict.fromkeys(() if is_loose else wanted_texts(leaf))
+    for text in required:
+        # A filter that lists both spellings finds what its author meant. Cherokee words fold to upper case.
+        if change(text) not in required and (attribute.function != "words" or text != text.casefold()):
+            return Rejection(f"{problem} {text!r:.60} is not; write it in {case} case, as {quote(change(text))}")
     for text, literal in _literals(leaf):
         if change(literal) != literal:
-            case = "upper" if change is str.upper else "lower"
-            return f"{attribute.function}() gives only {case} case, but {text!r:.60} is not; write it in {case} case"
+            return f"{problem} {text!r:.60} is not; write it in {case} case"
     return None
 
 

@@ -99,13 +99,15 @@ def estimate_work(pattern: str, limit: float) -> float:
             elif kind == "either":
                 steps += _NODE_STEPS * (not sequence.nodes)
                 choice.add(sequence)
+                choice.first = "" if "" in (choice.first, sequence.first) else None
                 choice.exits += _may_extend(pattern, choice.start, token.end())
                 choice.start = token.end()
                 sequence = _Part()
             elif kind == "close" and enclosing:
                 last = _Part(sequence.first, sequence.atom, nodes=not sequence.nodes)
-                if choice.nodes:  # alternatives may be merged into any class
-                    last.first, last.atom = None, "" if sequence.atom == "" else None
+                if choice.nodes:  # alternatives may be merged into any class, unless one has a word at that end
+                    last.first = "" if "" in (choice.first, sequence.first) else None
+                    last.atom = "" if sequence.atom == "" else None
                 last.add(choice)
                 last.add(sequence)
                 choice, sequence = enclosing.pop()

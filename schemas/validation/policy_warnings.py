@@ -8,14 +8,13 @@ from difflib import get_close_matches
 from typing import Final
 
 from tocsin.schemas.alerts import AlertPolicy, converted_attribute
-from tocsin.schemas.expression import And, Compare, Derive, Exists, Expression, In, Leaf, Not, Or, Range
+from tocsin.schemas.expression import And, Compare, Derive, Expression, In, Leaf, Not, Or, Range
 from tocsin.schemas.functions.derived import FUNCTIONS
 from tocsin.schemas.functions.instants import to_datetime
 from tocsin.schemas.functions.numerals import to_number
 from tocsin.schemas.functions.structure import fields_at, items_of
 from tocsin.schemas.predicates import chains_of, inputs_of, iterate_leaves, names_of
 from tocsin.schemas.records import Event
-from tocsin.schemas.traits import Reads
 from tocsin.schemas.validation.likely_mistakes import describe_arithmetic, describe_position
 
 _NO_ATTRIBUTE: Final = re.compile(r"\w\(.*\)\Z|(?:\A|\.)\*\Z|\A\$(?!key\Z|topic\Z|headers\.)")
@@ -50,13 +49,6 @@ def find_policy_mistakes(policy: AlertPolicy, expression: Expression, until: Exp
             )
 
 
-def compared_attributes(expression: Expression) -> set[str]:
-    """Return the attributes whose values a filter compares. An event that lacks one is probably of another kind."""
-    leaves = (leaf for leaf in _outer_leaves(expression) if leaf.traits.conditions is None)
-    comparing = (leaf for leaf in leaves if leaf.traits.reads in (Reads.VALUES, Reads.TIME) and _compares(leaf))
-    return {name for leaf in comparing for name in names_of(leaf)}
-
-
 def describe_late_events(count: int, newest: int, has_window: bool = False) -> str:
     """Return the warning about ignored events. ``newest`` is the time that made one late, in microseconds."""
     moment = to_datetime(newest)
@@ -69,19 +61,33 @@ def describe_late_events(count: int, newest: int, has_window: bool = False) -> s
 
 
 def describe_ignored_events(count: int, policy: AlertPolicy | None = None) -> str:
-    """Return the warning about matches that ``sum`` or ``changed`` has left out. Without the policy, it covers both."""
+    """Return the warning about matches that a policy has left out. Without the policy, it covers every kind."""
     matches = f"{count:,} match{'' if count == 1 else 'es'}"
     if policy is None:
         return (
-            f"the policy ignored {matches}, because by needs exactly one number, and a sum a positive one and the key "
-            f"in per; {_AS_NUMBERS.format('NAME', 'changed or sum')}"
+            f"the policy ignored {matches}, because it needs the key in per, by exactly one number, and a sum a "
+            f"positive one; {_AS_NUMBERS.format('NAME', 'changed or sum')}"
         )
-    if policy.changed:
+    if policy.sum:
+        return (
+            f"a sum ignored {matches} without the key in per or without exactly one positive number; exclude refunds "
+            f"and keyless events in the filter; {_remedy_for_text(policy)}"
+        )
+    if policy.by or converted_attribute(policy.changed):
         problem = f"in which {policy.changed!r:.80} is not exactly one number"
+        problem += ", or which lack the key in per" if policy.per else ""
         return f"the option {'by' if policy.by else 'changed'} ignored {matches} {problem}; {_remedy_for_text(policy)}"
     return (
-        f"a sum ignored {matches} without the key in per or without exactly one positive number; exclude refunds and "
-        f"keyless events in the filter; {_remedy_for_text(policy)}"
+        f"the policy ignored {matches} without the key in per ({', '.join(policy.per):.200}); correct the name, or "
+        "exclude such events in the filter"
+    )
+
+
+def describe_ungrouped_alerts(label: str) -> str:
+    """Return the warning about subscriptions with policies that have the label of ``group_by``."""
+    return (
+        f"group_by does not limit the alerts of a policy, so subscriptions with the same {label!r:.80} each notify; "
+        "join their filters with or in one subscription"
     )
 
 
@@ -105,14 +111,6 @@ def describe_several_keys(name: str, event: Event) -> str | None:
     return (
         f"a matching event has several values of {name!r:.80}, which an alert policy has in per, so the whole set is "
         "its key; for an alert for each value, have the source send one record for each item of a batch"
-    )
-
-
-def describe_unrelated_ends(count: int) -> str:
-    """Return the warning about runs that were ended by events which lack an attribute that the filter compares."""
-    return (
-        f"{count:,} run{' was' if count == 1 else 's were'} ended by an event that lacks an attribute which the "
-        "filter compares; to ignore such events, say in the option until which events end a run"
     )
 
 
@@ -186,10 +184,6 @@ def _reads(expression: Expression) -> Iterator[tuple[Leaf, str, Derive | None]]:
     for leaf in iterate_leaves(expression):
         for attribute in inputs_of(leaf).values():
             yield from ((leaf, name, calls[-1] if calls else None) for name, calls in chains_of(attribute))
-
-
-def _compares(leaf: Leaf) -> bool:
-    return not leaf.traits.is_negative and not isinstance(leaf, Exists)
 
 
 def _attributes(expression: Expression) -> set[str]:

@@ -10,12 +10,13 @@ import msgspec
 
 from tocsin.index.alerts.changes import Changes, ChangeTracker, PolicySegment
 from tocsin.index.alerts.definitions import Definition
+from tocsin.index.alerts.layout import CURRENT_RULES
 from tocsin.stream.alerts.stage import TRANSACTION_BYTES, AlertStage
 from tocsin.stream.commit import failpoints
 from tocsin.stream.commit.output import TransactionalOutput
-from tocsin.stream.kafka.encoding.alert_log import CHANGES_KEY, ChangeList
-from tocsin.stream.kafka.formats.rows import Kind
-from tocsin.stream.kafka.formats.transaction_parts import Row
+from tocsin.stream.records.alert_log import CHANGES_KEY, ChangeList
+from tocsin.stream.tasks.rows import Kind
+from tocsin.stream.tasks.transaction_parts import Row
 
 CHANGES_AT_ONCE = 2_000
 
@@ -45,8 +46,8 @@ class ChangeWriter:
             return self._unapplied[id_][1]
         return self._stage.log.state.get(id_) if self._has_listing() else None
 
-    def write(self, segments: Sequence[PolicySegment]) -> None:
-        """Commit what the log lacks of a version with these segments."""
+    def write(self, segments: Sequence[PolicySegment]) -> list[Definition]:
+        """Commit what the log lacks of a version with these segments. Return the new and edited subscriptions."""
         applied = self._stage.last_change if self._has_listing() else 0
         self._unapplied = {id_: change for id_, change in self._unapplied.items() if change[0] > applied}
         pending, size = list[Row](), 0
@@ -60,7 +61,14 @@ class ChangeWriter:
             self._unapplied |= {new.id: (self._number, new) for new in changed}
             now, completes = time.time_ns() // 1000, self._number == self._listed_at
             changes = ChangeList(
-                self._number, changed, removed, now, completes, judges_waiting=True, keeps_recipients=True
+                self._number,
+                changed,
+                removed,
+                now,
+                completes,
+                judges_waiting=True,
+                keeps_recipients=True,
+                rules=CURRENT_RULES,
             )
             value = msgspec.msgpack.encode(changes)
             pending.append((Kind.ALERT_LOG, CHANGES_KEY, value))
@@ -70,6 +78,7 @@ class ChangeWriter:
         if pending:
             self._output.commit_rows(pending)
             failpoints.reach("alerts.changed")
+        return [new for part in parts for new in part.changed]
 
     def _has_listing(self) -> bool:
         return self._stage.last_change >= self._listed_at

@@ -17,14 +17,22 @@ REMINDER_SECONDS = 60.0
 
 
 class Delays(NamedTuple):
-    """The age of the oldest round that the stage has not applied, how long the clock has been held, and by what."""
+    """The age of the oldest round that the stage has not applied, how long the clock has been held, and by what.
+
+    ``evictions`` is a sentence about recent ones, or empty.
+    """
 
     stage_seconds: float = 0.0
     clock_seconds: float = 0.0
     stage_cause: str = ""
     clock_cause: str = ""
+    evictions: str = ""
 
     def describe(self) -> list[str]:
+        """Return the sentences for the job's status."""
+        return self.describe_delays() + ([self.evictions] if self.evictions else [])
+
+    def describe_delays(self) -> list[str]:
         """Return a sentence for each noticeable delay."""
         stage = f"the alert stage is {self.stage_seconds:,.0f} s behind, because {self.stage_cause}"
         clock = f"the alert clock has been held for {self.clock_seconds:,.0f} s, so silences wait: {self.clock_cause}"
@@ -40,7 +48,7 @@ class DelayLog:
 
     def update(self, delays: Delays) -> None:
         """Log what is due."""
-        sentences = delays.describe()
+        sentences = delays.describe_delays()
         if sentences and time.monotonic() >= self._said_at + REMINDER_SECONDS:
             self._said_at = time.monotonic()
             for sentence in sentences:

@@ -35,11 +35,11 @@ from tocsin.stream.commit import failpoints
 from tocsin.stream.commit.guarded_thread import GuardedThread
 from tocsin.stream.commit.output import TransactionalOutput
 from tocsin.stream.kafka import clients
-from tocsin.stream.kafka.encoding.alert_log import MARKER_KEY, START_KEY, Marker, Start
-from tocsin.stream.kafka.formats import rows
-from tocsin.stream.kafka.formats.batch_time import BatchTime
-from tocsin.stream.kafka.formats.rows import Kind
 from tocsin.stream.kafka.topic_identity import TopicIdentity
+from tocsin.stream.records.alert_log import MARKER_KEY, START_KEY, Marker, Start
+from tocsin.stream.records.batch_time import BatchTime
+from tocsin.stream.tasks import rows
+from tocsin.stream.tasks.rows import Kind
 
 IDLE_MARKER_SECONDS = 60.0
 """An idle job without a due deadline writes a marker at this interval, which lets entries expire."""
@@ -100,6 +100,8 @@ class AlertFeed:
         start = Start(stage.token, time.time_ns() // 1000, self._ticker.clock.grace, offsets)
         self._events.commit_rows([(Kind.ALERT_LOG, START_KEY, msgspec.msgpack.encode(start))])
         self._policies.writer = ChangeWriter(stage, self._events)
+        if position.clock != UNKNOWN:  # the events of the first micro-batch have arrived since then
+            self._last_batch_time = position.clock + self._ticker.clock.grace
         self._running = running = RunningStage(stage, output)
         self._ticker_thread = GuardedThread("alert-clock", lambda: self._ticker.run(running, lambda: self.on_tick()))
 

@@ -10,8 +10,8 @@ from tocsin.stream.base.config.query_names import alert_topic_of
 from tocsin.stream.base.config.settings import Settings
 from tocsin.stream.kafka import clients
 from tocsin.stream.kafka.consumer_probe import ConsumerProbe
-from tocsin.stream.kafka.encoding.alert_log import SNAPSHOT_PREFIX, Message, MessageAssembler
 from tocsin.stream.kafka.ranges import TIMEOUT_SECONDS, PartitionReader
+from tocsin.stream.records.alert_log import SNAPSHOT_PREFIX, Message, MessageAssembler
 
 RECORDS_AT_ONCE = 64
 

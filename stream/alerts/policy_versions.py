@@ -2,18 +2,17 @@
 
 from __future__ import annotations
 
-from tocsin.index.alerts.policy_index import observing_shapes
+import msgspec
+
 from tocsin.index.segments.manifest import SegmentEntry, read_manifest
 from tocsin.index.segments.segment_cache import SegmentCache
 from tocsin.index.segments.storage.directory import IndexDirectory
 from tocsin.index.updates.writer import IndexWriter
+from tocsin.schemas.validation.policy_warnings import describe_ungrouped_alerts
 from tocsin.stream.alerts.change_writer import ChangeWriter
 from tocsin.stream.alerts.stage import StageContext
 
-_SHOWS_UNMATCHED = (
-    "warning: a policy has on_change and resolved without until, so with job.include_event it can be sent any event of "
-    "its key, even one that its filter excludes; if subscribers must not see such events, set job.alert_hide_unmatched"
-)
+_decode_labels = msgspec.json.Decoder(dict[str, str]).decode
 
 
 class PolicyVersions:
@@ -51,10 +50,9 @@ class PolicyVersions:
 
     def _write_changes(self, writer: ChangeWriter, entries: list[SegmentEntry]) -> None:
         segments = [(self._segments.get(entry), self._segments.read_deletions(entry)) for entry in entries]
-        writer.write(segments)
+        changed = writer.write(segments)
         self._segments.keep(entries)
-        job = self._context.settings.job
-        if job.include_event and not job.alert_hide_unmatched and not self._has_warned:
-            self._has_warned = any(shape.resolved for own in segments for shape in observing_shapes(*own))
+        if (label := self._context.settings.job.group_by) and not self._has_warned:
+            self._has_warned = any(one.labels and label in _decode_labels(one.labels) for one in changed)
             if self._has_warned:
-                self._context.say(_SHOWS_UNMATCHED)
+                self._context.say(f"warning: job.{describe_ungrouped_alerts(label)}")

@@ -26,10 +26,10 @@ from tocsin.stream.base.config.settings import Settings
 from tocsin.stream.commit.output import CommitResult, Progress, TransactionalOutput
 from tocsin.stream.kafka import clients
 from tocsin.stream.kafka.alert_topic import delete_records, open_alert_topic
-from tocsin.stream.kafka.encoding.alert_log import POSITION_KEY, check_rules, unknown_content
-from tocsin.stream.kafka.formats.rows import Kind
-from tocsin.stream.kafka.formats.transaction_parts import Row
 from tocsin.stream.kafka.topic_identity import TopicIdentity
+from tocsin.stream.records.alert_log import POSITION_KEY, check_rules, unknown_content
+from tocsin.stream.tasks.rows import Kind
+from tocsin.stream.tasks.transaction_parts import Row
 
 FIRST_SEARCH = 64
 """The search for a position reads this many offsets at the end of the log, and eight times as many in each step."""
@@ -51,6 +51,8 @@ class Position(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
         The state is the snapshot with this token, or empty without one, plus the log from the offset ``start`` on.
     owner
         The name of the job. Release 0.2.0 recorded none.
+    clock
+        The alert clock, so that the next run knows it before its state is recovered. It is 0 if it is not known.
     """
 
     log: str
@@ -59,6 +61,7 @@ class Position(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     start: int = 0
     snapshot: str = ""
     owner: str = ""
+    clock: int = 0
 
 
 class _Header(msgspec.Struct):

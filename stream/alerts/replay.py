@@ -27,15 +27,15 @@ from tocsin.index.alerts import columns as col
 from tocsin.index.alerts.batch import AlertBatch
 from tocsin.index.alerts.definitions import Definition, can_judge_for, keeps_state, observes_keys
 from tocsin.index.alerts.firings import Firings
-from tocsin.index.alerts.layout import CURRENT_RULES, FIRST_RULES, NEVER
+from tocsin.index.alerts.layout import FIRST_RULES, NEVER
 from tocsin.index.alerts.state import AlertState
 from tocsin.index.alerts.upgrade import upgrade_events
 from tocsin.stream.alerts.timeline import Timeline
 from tocsin.stream.alerts.waiting import Stream, Waiting, WaitingEvents
 from tocsin.stream.base.common.offsets import Offsets
-from tocsin.stream.kafka.encoding import alert_log
-from tocsin.stream.kafka.encoding.alert_log import ChangeList, Marker, Matches, Message, Start
-from tocsin.stream.kafka.encoding.record_times import MAX_WRONG, WINDOW
+from tocsin.stream.records import alert_log
+from tocsin.stream.records.alert_log import ChangeList, Marker, Matches, Message, Start
+from tocsin.stream.records.record_times import MAX_WRONG, WINDOW
 
 
 class Progress(msgspec.Struct, array_like=True, forbid_unknown_fields=True):
@@ -114,7 +114,7 @@ class LogReplay:
     def _start(self, start: Start) -> None:
         self.notes, self._listed, self._last_replayed = [], set(), {}
         if (ahead := self.state.clock - start.now) > 0:
-            self.state.set_back(start.now - start.grace)
+            self.state.set_back(start.now, start.grace)
             self.notes.append(
                 f"warning: the alert clock was {ahead / 1e6:,.0f} s ahead of this host's; setting it back"
             )
@@ -123,18 +123,19 @@ class LogReplay:
         has_gap = any(offset > known.get(topic, {}).get(partition, offset) for topic, partition, offset in starts)
         if len(self.state) and (has_gap or self._skipped_at is not None):  # without policies, no offsets are logged
             self._skipped_at = start.now
-            self.notes.append("warning: events were skipped, so the pending deadlines of silence policies start again")
+            self.notes.append("warning: events were skipped, so pending silences and lapses wait again")
         self.progress.offsets = start.offsets
         self.last_change, self.rounds = 0, 0
         self.run = start.run  # last, because it tells other threads that the attributes are this run's
 
     def _change(self, offset: int, changes: ChangeList, now: int) -> Iterator[Firings]:
+        alert_log.check_rules(changes.rules)
         removed = changes.removed
         if self._listed is not None:
             self._listed.update(new.id for new in changes.changed)
             if changes.completes:
                 removed, self._listed = sorted(set(self.state.ids()) - self._listed), None
-        self.state.set_rules(CURRENT_RULES)
+        self.state.set_rules(changes.rules)
         self.state.waiting_from = self.waiting.first_logged
         if changes.judges_waiting and self.waiting.size:
             versions = dict.fromkeys(removed) | {new.id: new for new in changes.changed}

@@ -15,9 +15,9 @@ from tocsin.schemas.errors import TocsinError
 from tocsin.stream.alerts.replay import LogReplay, Progress
 from tocsin.stream.alerts.spool import Place, Spool
 from tocsin.stream.alerts.waiting import Waiting
-from tocsin.stream.kafka.encoding.alert_log import SNAPSHOT_PREFIX, Message, decode_snapshot_piece, decoder_of
-from tocsin.stream.kafka.formats.rows import Kind
-from tocsin.stream.kafka.formats.transaction_parts import Row
+from tocsin.stream.records.alert_log import SNAPSHOT_PREFIX, Message, decode_snapshot_piece, decoder_of
+from tocsin.stream.tasks.rows import Kind
+from tocsin.stream.tasks.transaction_parts import Row
 
 PIECE_BYTES = 16_000_000
 """A transaction ends with the piece that takes it to this size."""

@@ -54,4 +54,4 @@ class Ticker:
             held = max(time.time() - reading[0] / 1e6, 0.0)
             if held >= delays.NOTICEABLE_SECONDS:
                 cause = find_clock_cause(self._ends, self._topics, committed, reading[1])
-        return Delays(running.lag(), held, running.stage.activity, cause)
+        return Delays(running.lag(), held, running.stage.activity, cause, running.stage.evictions.describe())

@@ -8,8 +8,8 @@ import msgspec
 import numpy as np
 
 from tocsin.index.alerts.layout import NEVER
-from tocsin.stream.kafka.encoding import record_times
-from tocsin.stream.kafka.encoding.record_times import RecordTimes
+from tocsin.stream.records import record_times
+from tocsin.stream.records.record_times import RecordTimes
 
 
 class Bounds(NamedTuple):

@@ -13,8 +13,8 @@ import pyarrow as pa
 from tocsin.stream.base.common.arrow_columns import from_arrow
 from tocsin.stream.base.config.settings import Settings
 from tocsin.stream.kafka.destinations import NO_DEMAND, Demand
-from tocsin.stream.kafka.formats.rows import Kind
-from tocsin.stream.kafka.formats.transaction_parts import Row, batch_of
+from tocsin.stream.tasks.rows import Kind
+from tocsin.stream.tasks.transaction_parts import Row, batch_of
 
 Value = TypeVar("Value")
 
@@ -23,7 +23,7 @@ _ARRAY = b"\xdd"
 
 
 class _Original(msgspec.Struct, array_like=True, gc=False):
-    """The beginning of a `tocsin.stream.kafka.formats.original_records.Original`."""
+    """The beginning of a `tocsin.stream.tasks.original_records.Original`."""
 
     value: msgspec.Raw
     headers: msgspec.Raw

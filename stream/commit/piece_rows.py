@@ -13,7 +13,7 @@ import pyarrow as pa
 from tocsin.stream.base.common.offsets import Offsets, SourceTopics
 from tocsin.stream.commit.task_report import MeteredInput, TaskReport
 from tocsin.stream.commit.task_rows import Batches, TruncatedInput, WorkerFunction
-from tocsin.stream.kafka.formats.packed_rows import pack, unpack_value
+from tocsin.stream.tasks.packed_rows import pack, unpack_value
 
 SCHEMA = pa.schema(
     [

@@ -4,20 +4,22 @@ from __future__ import annotations
 
 import time
 from collections import Counter
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from contextlib import ExitStack, closing
 from typing import Any, NamedTuple
 
 from confluent_kafka import Consumer, KafkaError, KafkaException, TopicPartition
 
 from tocsin.schemas.errors import TocsinError
-from tocsin.stream.base.common.offsets import Offsets, SourceTopics
+from tocsin.stream.base.common.offsets import Offsets, SourceTopics, at_least
 from tocsin.stream.base.config.job_log import log_step
-from tocsin.stream.base.config.query_names import SUBSCRIPTIONS, group_of
+from tocsin.stream.base.config.query_names import EVENTS, SUBSCRIPTIONS, group_of
 from tocsin.stream.base.config.settings import Settings
 from tocsin.stream.commit.budget import TransactionBudget
 from tocsin.stream.commit.destination_checks import FailedRecords
+from tocsin.stream.commit.offset_metadata import format_metadata
 from tocsin.stream.commit.record_writer import Overdue, RecordWriter
+from tocsin.stream.commit.run_token import run_of
 from tocsin.stream.commit.transaction_errors import FENCED, cause_of, transaction_error
 from tocsin.stream.kafka import clients
 from tocsin.stream.kafka.destinations import NO_DEMAND, Demand
@@ -57,6 +59,8 @@ class TransactionalProducer:
         self.topics = OutputTopics(settings, clients.transactional_producer(settings, name))
         self.budget = TransactionBudget.of(settings)
         self._settings = settings
+        # Tasks add to it, so unlike `metadata` it is no trace of a successor.
+        self._event_metadata = format_metadata(settings) if query == EVENTS else ""
         self._source = SourceTopics.of(source)
         self._create_producer()
         self._committed_at = time.time()  # unlike the monotonic clock, this advances while the host is suspended
@@ -84,6 +88,23 @@ class TransactionalProducer:
             return clients.committed_metadata(self._group, self._source.names[0])
         except KafkaException as exception:
             raise self._fatal(exception.args[0], 0.0) from exception
+
+    def refresh_committed(self, slots: Iterable[int]) -> None:
+        """Read how far tasks have committed these partitions. They must have been fenced.
+
+        Raises
+        ------
+        TocsinError
+            As for `commit`.
+        """
+        counts = dict.fromkeys(self._source.names, 1)
+        for topic, number in map(self._source.locate, slots):
+            counts[topic] = max(counts[topic], number + 1)
+        try:
+            with self._new_reader() as group:
+                self.committed.update(at_least(self._read_committed([*counts.values()], group), self.committed))
+        except KafkaException as exception:
+            raise transaction_error(self._settings, self.name, exception.args[0], 0.0) from exception
 
     def close(self) -> None:
         """Close the group's consumer. An open transaction is left for the next start to abort."""
@@ -241,7 +262,7 @@ class TransactionalProducer:
         if self.run_token:
             settings = self._settings
             with closing(Consumer(clients.group_reader(settings, group_of(settings, SUBSCRIPTIONS)))) as group:
-                if clients.committed_metadata(group, settings.topics.subscriptions) != self.run_token:
+                if run_of(clients.committed_metadata(group, settings.topics.subscriptions)) != run_of(self.run_token):
                     raise KafkaException(KafkaError(KafkaError._FENCED))
 
     def _check_no_successor(self, group: Consumer) -> None:
@@ -256,7 +277,7 @@ class TransactionalProducer:
             )
 
     def _send_offsets(self, end: Offsets, metadata: str = "") -> None:
-        metadata = metadata or self.metadata
+        metadata = metadata or self.metadata or self._event_metadata
         extra = (metadata,) if metadata else ()
         positions = [TopicPartition(*self._source.locate(slot), end[slot], *extra) for slot in sorted(end)]
         self._producer.send_offsets_to_transaction(positions, self._group.consumer_group_metadata(), REQUEST_SECONDS)

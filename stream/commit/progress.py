@@ -8,6 +8,7 @@ from collections import Counter
 
 from tocsin.schemas.errors import TocsinError
 from tocsin.stream.base.common.offsets import Offsets, covers
+from tocsin.stream.kafka.acknowledged import OpenTransaction
 
 MAX_DRIVER_RECORDS = 1_000
 """Up to this many offsets of the subscriptions topic are never worth a Spark job. `DriverLimit` decides on more."""
@@ -30,6 +31,8 @@ class IndexProgress:
         Describes how far a long micro-batch is. It is empty if none is running.
     postponements
         Why a micro-batch is being retried, by the thread that runs it.
+    open_transaction
+        The transaction on the subscriptions topic for which events have been waiting, if any.
     """
 
     def __init__(self, version: int, absorbed: Offsets) -> None:
@@ -44,6 +47,7 @@ class IndexProgress:
         self.steps = self.awaited_steps = 0
         self.activity = ""
         self.postponements: dict[int, str] = {}
+        self.open_transaction: OpenTransaction | None = None
 
     @property
     def version(self) -> int:
@@ -78,6 +82,12 @@ class IndexProgress:
             self._common_steps += not partitions
             self.steps += 1
             self._changed.notify_all()
+
+    def note_transaction(self, awaited: OpenTransaction | None) -> None:
+        """Record the wait for a transaction, or its end. It counts as progress, because a restart would not help."""
+        with self._changed:
+            self.open_transaction = awaited
+            self.awaited_steps += awaited is not None
 
     def restart_timeouts(self) -> None:
         """Restart the timeouts of all waiters, although indexing has not advanced."""

@@ -1,4 +1,4 @@
-"""Turns the rows of `tocsin.stream.kafka.formats.rows` into Kafka records, on the driver or in a task."""
+"""Turns the rows of `tocsin.stream.tasks.rows` into Kafka records, on the driver or in a task."""
 
 from __future__ import annotations
 
@@ -22,14 +22,14 @@ from tocsin.stream.commit.destination_checks import DestinationChecks, FailedRec
 from tocsin.stream.kafka.bulk_produce import ANY_PARTITION, BulkProducer
 from tocsin.stream.kafka.client_config import DEFAULT_PARTITIONER, JAVA_PARTITIONER
 from tocsin.stream.kafka.dead_letter_record import Headers, dead_letter_record, header_bytes
-from tocsin.stream.kafka.encoding.alert_log import split_message
-from tocsin.stream.kafka.formats import rows
-from tocsin.stream.kafka.formats.original_records import Original, decode_original, split_forwarded
-from tocsin.stream.kafka.formats.rows import Kind
-from tocsin.stream.kafka.formats.transaction_parts import Row, rows_of
 from tocsin.stream.kafka.output_topics import OutputTopics, describe_removal, generate_key
 from tocsin.stream.kafka.partitioners import consistent_partitions, partition_of
 from tocsin.stream.kafka.topic_descriptions import Rejection
+from tocsin.stream.records.alert_log import split_message
+from tocsin.stream.tasks import rows
+from tocsin.stream.tasks.original_records import Original, decode_original, split_forwarded
+from tocsin.stream.tasks.rows import Kind
+from tocsin.stream.tasks.transaction_parts import Row, rows_of
 
 ROWS_PER_POLL = 10_000
 
@@ -86,7 +86,7 @@ class RecordWriter:
         settings: Settings,
         topics: OutputTopics,
         producer: Producer,
-        reports: FailedRecords | None = None,
+        reports: FailedRecords,
         is_task: bool = False,
     ) -> None:
         self.letters: Counter[tuple[str, str]] = Counter()
@@ -102,7 +102,7 @@ class RecordWriter:
         self._producer = producer
         self._bulk = BulkProducer.of(producer) if settings.kafka.bulk_produce else None
         self._gates: dict[str, Gate] = {}
-        self._reports = FailedRecords() if reports is None else reports
+        self._reports = reports
         self._watched_at = 0.0
         self._partitions: int | None = None  # of the notifications topic, once this transaction has asked
 

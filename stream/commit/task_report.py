@@ -13,8 +13,8 @@ import pyarrow as pa
 
 from tocsin.stream.base.common.offsets import SourceTopics
 from tocsin.stream.commit.task_rows import Batches, Finish, WorkerFunction, slot_of
-from tocsin.stream.kafka.formats import rows
-from tocsin.stream.kafka.formats.rows import Kind
+from tocsin.stream.tasks import rows
+from tocsin.stream.tasks.rows import Kind
 
 
 class TaskReport(msgspec.Struct):

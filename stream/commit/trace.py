@@ -10,7 +10,7 @@ from pathlib import Path
 import msgspec
 
 from tocsin.stream.base.common.offsets import Offsets
-from tocsin.stream.kafka.formats.rows import Counts
+from tocsin.stream.tasks.rows import Counts
 
 VARIABLE = "TOCSIN_TRACE_FILE"
 """The environment variable that names the trace file. Tracing is off when it is unset."""

@@ -125,7 +125,7 @@ class ActiveRun:
         try:
             with deadline.within(ANSWER_SECONDS):  # a transaction would wait for minutes
                 self._ends.of(topic)
-            marker.write(prepared.events_output.committed)
+            marker.write(prepared.events_output)
         except TocsinError as error:
             context.log(f"warning: the stop was not recorded, which matters only if the job's offsets expire: {error}")
 

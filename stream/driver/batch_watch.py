@@ -9,6 +9,7 @@ from contextlib import contextmanager
 from typing import Self
 
 from tocsin.index.segments.storage.outages import describe_outage
+from tocsin.schemas.errors import TocsinError
 from tocsin.stream.base.common.offsets import SourceTopics, distance
 from tocsin.stream.base.common.threads import polling
 from tocsin.stream.base.config.query_names import EVENTS, SUBSCRIPTIONS
@@ -52,6 +53,8 @@ class BatchWatch:
         finally:
             self._context.state.stalls.clear()
             self._context.state.output_delays = []
+            self._context.state.hanging_transaction = None
+            self._context.instruments.fallback(None)
 
     def poll(self) -> None:
         """Observe the micro-batches of the queries that have been started, and log a new stall."""
@@ -70,7 +73,11 @@ class BatchWatch:
             warning = self._context.state.stalls.observe(query, batch, output.committed, total, cause)
             if warning is not None:
                 self._context.log(f"error: {warning}")
-        self._report_delays([text for _, output, _ in watched for text in output.describe_delays()])
+        delays = [text for _, output, _ in watched for text in output.describe_delays()] + prepared.fallback.describe()
+        self._context.instruments.fallback(prepared.fallback.failure)
+        awaited = progress.open_transaction
+        self._report_delays(delays if awaited is None else [*delays, awaited.describe()])
+        self._report_hang(None if awaited is None else awaited.describe_hang())
         if describe_outage() is not None:  # that wait has its own limit
             progress.restart_timeouts()
         indexing, self._indexing = self._indexing, (progress.activity, progress.steps)
@@ -108,3 +115,13 @@ class BatchWatch:
                 self._context.log(f"warning: {delay}")
         # Each retry is in the log already.
         state.output_delays = [*delays, *dict.fromkeys(self._prepared.progress.postponements.copy().values())]
+
+    def _report_hang(self, problem: str | None) -> None:
+        """Fail the probes, or end a scheduled run. A standby would wait too, so this is no blockage."""
+        context = self._context
+        if problem is not None and context.state.hanging_transaction is None:
+            if context.available_now:
+                context.stop.begin(TocsinError(problem))
+            else:
+                context.log(f"error: {problem}")
+        context.state.hanging_transaction = problem

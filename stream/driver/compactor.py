@@ -59,12 +59,12 @@ class Compactor:
         self,
         index: str | Path,
         output: Path,
-        engine: str = "block",
-        analyser: str = "words",
-        merged: Callable[[float], None] = lambda _: None,
-        log: LogFunction = lambda _: None,
-        owner: str = "",
-        once: bool = False,
+        engine: str,
+        analyser: str,
+        merged: Callable[[float], None],
+        log: LogFunction,
+        owner: str,
+        once: bool,
     ) -> None:
         self._once = once
         self._output = output

@@ -56,7 +56,7 @@ class JobContext:
         self.state = JobState(job.name, VERSION, self.instruments, settings.metrics.stall_seconds, silence)
         self.metrics = Metrics(self.instruments)
         self.log = JobLog(host.logger, job.log_level)
-        self.reporter = Reporter(job.metrics_interval_seconds, job.metrics_file, log=self.log)
+        self.reporter = Reporter(job.metrics_interval_seconds, job.metrics_file, self.log)
         self.counts = MatchRecorder(self.checkpoint, self.place.address, self.log)
         self.stop = StopRequest(self.log, partial(report_error, job.log_format), exits=host.owns_process)
 

@@ -113,8 +113,7 @@ def _for_session(settings: Settings, spark: SparkSession) -> Settings:
         log_file=_absolute(job.log_file if has_log else f"{job.checkpoint_dir}/processes.log"),
         metrics_file=job.metrics_file and _absolute(job.metrics_file),
     )
-    schema = settings.events.schema_file
-    return replace(settings, job=job, events=replace(settings.events, schema_file=schema and _absolute(schema)))
+    return replace(settings, job=job, events=settings.events.with_absolute_paths())
 
 
 def _absolute(path: str) -> str:

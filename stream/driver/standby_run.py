@@ -46,6 +46,7 @@ from tocsin.stream.queries.errors import find_spark_error
 from tocsin.stream.spark.gateway import NOTICE_SECONDS
 from tocsin.stream.spark.heartbeat import Heartbeat, wake
 from tocsin.stream.spark.probe import JvmProbe
+from tocsin.stream.state.startup.job_name import check_name_is_free
 from tocsin.stream.state.startup.preparation import Preparation
 from tocsin.stream.state.startup.recovery import inspect
 from tocsin.stream.state.startup.state_loading import StateLoader
@@ -105,6 +106,7 @@ class StandbyRun:
         settings = context.settings
         self._context, self._ends = context, ends
         self._preparation = Preparation(settings, context.place, context.checkpoint, ends, context.log, damage)
+        check_name_is_free(settings)
         topics, state_topic = JobTopics.of(settings, ends), open_state_topic(settings, ends, context.log)
         if state_topic is None:
             raise TocsinError(

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable
+from typing import NamedTuple
 
 from tocsin.schemas.errors import TocsinError
 from tocsin.stream.base.common.offsets import Offsets
@@ -11,8 +12,40 @@ from tocsin.stream.base.common.wording import LogFunction
 from tocsin.stream.kafka.clients import BrokerMetadata
 from tocsin.stream.kafka.topic_identity import TopicIdentity
 
-PAUSE_SECONDS = 0.005
-"""Polling interval while a transaction is open. Commit markers follow the commit response within milliseconds."""
+PAUSE_SECONDS, LONG_PAUSE_SECONDS = 0.005, 0.1
+"""Polling intervals while a transaction is open. Commit markers follow the commit response within milliseconds."""
+
+NOTICE_SECONDS = 2.0
+"""A longer wait is reported, and polls less often."""
+
+HANGING_SECONDS = 16 * 60.0
+"""Beyond Kafka's default ``transaction.max.timeout.ms``, after which it should have aborted any transaction."""
+
+
+class OpenTransaction(NamedTuple):
+    """The first offsets of open transactions that hold the events back, and the monotonic time since when they do."""
+
+    topic: str
+    offsets: Offsets
+    since: float
+
+    def describe(self) -> str:
+        """Return a sentence for the log and the status."""
+        return (
+            f"events wait for an open transaction on {self.topic} ({_name_places(self.offsets)}), which hides later "
+            "subscription changes until its producer or Kafka ends it"
+        )
+
+    def describe_hang(self) -> str | None:
+        """Return the problem and its remedy if Kafka should have ended the transaction by now."""
+        if time.monotonic() - self.since < HANGING_SECONDS:
+            return None
+        partition, offset = min(self.offsets.items())
+        return (
+            f"a transaction on {self.topic} has been open for over {HANGING_SECONDS / 60:g} minutes, and holds all "
+            f"events back; if it hangs, end it with: kafka-transactions.sh --bootstrap-server BROKER abort "
+            f"--topic {self.topic} --partition {partition} --start-offset {offset}"
+        )
 
 
 class AcknowledgedEnd:
@@ -33,13 +66,15 @@ class AcknowledgedEnd:
     subscriptions
         The topic's identity at startup.
     patience
-        The maximum wait in seconds; 0 disables it.
+        The maximum wait in seconds, which may be infinite; 0 disables it.
     sleep
         Sleeps for some seconds, or raises to abort the micro-batch.
     say
         Logs that a transaction is no longer waited for.
     setting
         The setting of ``[subscriptions]`` that ``patience`` comes from.
+    report
+        Called again and again during a long wait, and with None after it.
     """
 
     def __init__(
@@ -49,7 +84,8 @@ class AcknowledgedEnd:
         patience: float,
         sleep: Callable[[float], None],
         say: LogFunction,
-        setting: str = "open_transaction_seconds",
+        setting: str,
+        report: Callable[[OpenTransaction | None], None],
     ) -> None:
         self._ends = ends
         self._at_startup = subscriptions
@@ -58,6 +94,7 @@ class AcknowledgedEnd:
         self._sleep = sleep
         self._log = say
         self._setting = setting
+        self._report = report
         self._skipped: Offsets = {}
 
     def __call__(self) -> Offsets:
@@ -73,21 +110,33 @@ class AcknowledgedEnd:
             raise TocsinError(
                 f"the job started with {self._at_startup}, which now has {now}; restart the job for instructions"
             )
-        high_watermarks, deadline = self._ends.of_all_records(self._topic), time.monotonic() + self._patience
+        try:
+            return self._await_commits(self._ends.of_all_records(self._topic))
+        finally:
+            self._report(None)
+
+    def _await_commits(self, high_watermarks: Offsets) -> Offsets:
+        began = time.monotonic()
         while True:
             committed = self._ends.of(self._topic)
             blocked = {p: offset for p, offset in committed.items() if offset < high_watermarks.get(p, 0)}
             if all(self._skipped.get(p) == offset for p, offset in blocked.items()):
                 return committed
-            if time.monotonic() >= deadline:
+            if (waited := time.monotonic() - began) >= self._patience:
                 self._skip(blocked)
                 return committed
-            self._sleep(PAUSE_SECONDS)
+            if waited >= NOTICE_SECONDS:
+                self._report(OpenTransaction(self._topic, blocked, began))
+            self._sleep(PAUSE_SECONDS if waited < NOTICE_SECONDS else LONG_PAUSE_SECONDS)
 
     def _skip(self, blocked: Offsets) -> None:
         self._skipped |= blocked
-        places = ", ".join(f"partition {p} at offset {offset:,}" for p, offset in sorted(blocked.items()))
+        places = _name_places(blocked)
         self._log(
             f"warning: a transaction on {self._topic} has been open for longer than subscriptions.{self._setting}, "
             f"{self._patience:g} s ({places}): until it ends, events are matched without later subscription changes"
         )
+
+
+def _name_places(offsets: Offsets) -> str:
+    return ", ".join(f"partition {partition} at offset {offset:,}" for partition, offset in sorted(offsets.items()))

@@ -5,6 +5,7 @@ from __future__ import annotations
 import ctypes
 import hashlib
 import math
+import re
 import threading
 import time
 from dataclasses import dataclass
@@ -25,6 +26,9 @@ ALERT = "SSL alert number"
 With TLS 1.3 that happens after the client considers the handshake complete, so the error code only reports a lost
 connection.
 """
+
+_LOST_CONNECTION = re.compile(r"Local: (Broker transport failure|Broker handle destroyed|Timed out)|SASL send failed")
+"""librdkafka reports a connection that ends during the SASL exchange with the code of a rejected login."""
 
 LOGIN_FAILED = "a login to Kafka has failed"
 
@@ -122,7 +126,8 @@ def login_of(settings: Settings) -> Login:
 
 def is_login_error(error: KafkaError) -> bool:
     """Return whether an error is an authentication or TLS failure."""
-    return error.code() in AUTHENTICATION_ERRORS or ALERT in error.str()
+    is_lost = error.code() == KafkaError._AUTHENTICATION and _LOST_CONNECTION.search(error.str())
+    return (error.code() in AUTHENTICATION_ERRORS and not is_lost) or ALERT in error.str()
 
 
 def login_clause(settings: Settings) -> str:

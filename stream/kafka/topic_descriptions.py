@@ -38,6 +38,8 @@ _SINCE_3_6, _SINCE_3_8 = "message.timestamp.before.max.ms", "compression.gzip.le
 _BROKER_SINCE_3_7 = "telemetry.max.bytes"
 """Settings that tell Kafka's version, which the client does not report. Topics gained none in 3.7."""
 
+_DENIED = "destination.denied"
+
 _MISSING = (KafkaError.UNKNOWN_TOPIC_OR_PART, KafkaError.TOPIC_EXCEPTION)
 
 
@@ -252,6 +254,11 @@ class TopicDescriptions:
         self._limits_fetched_at |= dict.fromkeys(limits, time.monotonic())
 
 
+def find_denied(destinations: Mapping[str, Destination]) -> frozenset[str]:
+    """Return the topics that the client which described them may not write to."""
+    return frozenset(topic for topic, one in destinations.items() if one.problem and one.problem.reason == _DENIED)
+
+
 def fetch_limits(admin: AdminClient, topics: Collection[str], timeout: float) -> dict[str, TopicLimits]:
     """Return the configurations of some topics, or raise a transient `KafkaException`."""
     if not topics:
@@ -288,7 +295,7 @@ def _has_answered(answer: Any) -> bool:
 
 def _denied(topic: str) -> Rejection:
     message = f"the job may not write to the topic {topic}; grant it Write on the topic, and replay this dead letter"
-    return Rejection("destination.denied", message)
+    return Rejection(_DENIED, message)
 
 
 def _find_short_leaders(partitions: list[Any], limits: TopicLimits) -> set[int]:

@@ -54,7 +54,7 @@ def ensure_topics(settings: Settings) -> None:
         The brokers do not respond or reject a request, or the subscriptions topic is not compacted.
     """
     topics = settings.topics
-    wanted = {
+    wanted: dict[str, dict[str, str]] = {
         **{name: {} for name in topics.event_topics},
         topics.subscriptions: COMPACTED,
         **{name: {} for name in topics.written_topics},
@@ -120,13 +120,36 @@ def check_partitions(settings: Settings, ends: BrokerMetadata, log: LogFunction)
 def _ensure(settings: Settings, wanted: Mapping[str, dict[str, str]], partitions: int) -> None:
     present = connect(settings)
     client = admin(settings)
+    missing = {name: config for name, config in wanted.items() if name not in present}
+    if copies := missing.keys() & _topics_of_copies(settings):
+        sources = present.intersection(settings.topics.event_topics)
+        missing |= dict.fromkeys(copies, _retention_of_copies(client, settings, sources))
     try:
-        _create(client, settings, {name: wanted[name] for name in wanted if name not in present}, partitions)
+        _create(client, settings, missing, partitions)
     except KafkaException as error:
         raise unreachable_error(settings, error) from error
     for name, config in wanted.items():
         if config is COMPACTED:
             _check_compaction(client, settings, name)
+
+
+def _topics_of_copies(settings: Settings) -> set[str | None]:
+    """Return the topics that get the events' own records, which keep their timestamps."""
+    topics = settings.topics
+    forwarded = set(topics.notification_topics) - {topics.alert_notifications} if settings.job.forwards else set()
+    return {*forwarded, topics.unmatched}
+
+
+def _retention_of_copies(client: AdminClient, settings: Settings, sources: set[str]) -> dict[str, str]:
+    """Return a retention under which a copy outlives its source, so that a forwarded backlog can still be read."""
+    longest = 0
+    for source in sources:
+        found = _describe(client, settings, source)
+        millis = int(found.get("retention.ms", WEEK_MS))
+        if millis < 0 or "delete" not in found.get("cleanup.policy", "delete"):
+            return {"retention.ms": "-1"}
+        longest = max(longest, millis)
+    return {"retention.ms": str(min(longest + WEEK_MS, 2**63 - 1))} if sources else {}
 
 
 def _create(client: AdminClient, settings: Settings, wanted: Mapping[str, dict[str, str]], partitions: int) -> None:

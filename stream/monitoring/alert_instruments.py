@@ -26,7 +26,7 @@ class AlertInstruments:
         )
         self._late = Counter("tocsin_alert_late", "Late events that an alert policy ignored.", registry=registry)
         self._ignored = Counter(
-            "tocsin_alert_ignored", "Matches that a sum or by ignored for lack of a key or a number.", registry=registry
+            "tocsin_alert_ignored", "Matches that a policy ignored for lack of a key or a number.", registry=registry
         )
         self._disorder = Counter(
             "tocsin_alert_disorder",

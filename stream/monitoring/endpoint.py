@@ -79,6 +79,8 @@ class JobState:
         Returns the seconds for which Spark's JVM has not answered.
     blockages
         Further `Health.output_delays`, which name the destinations that may block the job.
+    hanging_transaction
+        Describes a transaction on the subscriptions topic that Kafka has failed to end.
     """
 
     def __init__(
@@ -93,6 +95,7 @@ class JobState:
         self.alert_delays: list[str] = []
         self.output_delays: list[str] = []
         self.blockages: list[str] = []
+        self.hanging_transaction: str | None = None
         self.output_warnings: list[str] = []
         self.role = ""
         self.jvm_silence: Callable[[], float] = lambda: 0.0
@@ -128,7 +131,8 @@ class JobState:
     def health(self) -> Health:
         """Return the current health report."""
         idle = time.monotonic() - self._last_tick
-        problem = self.jvm_problem() or (self.stalls.problem() if idle < STUCK_SECONDS else f"stalled for {idle:.0f} s")
+        stall = self.stalls.problem() if idle < STUCK_SECONDS else f"stalled for {idle:.0f} s"
+        problem = self.jvm_problem() or stall or self.hanging_transaction
         alive = not self._ready or problem is None
         state = self._state if alive else f"{self._state}; {problem}"
         if (outage := describe_outage()) is not None:

@@ -24,13 +24,14 @@ from tocsin.index.segments.manifest import Manifest
 from tocsin.index.updates.rebuilds.merge_policy import LEVEL_ZERO
 from tocsin.stream.base.common.offsets import Offsets
 from tocsin.stream.base.config.query_names import ALERTS, EVENTS, SUBSCRIPTIONS
+from tocsin.stream.commit.fallback import CAUSES, Failure
 from tocsin.stream.commit.output import CommitResult
-from tocsin.stream.kafka.formats.rows import Counts
 from tocsin.stream.monitoring.alert_instruments import AlertInstruments
 from tocsin.stream.monitoring.ratification import RatificationInstruments
 from tocsin.stream.monitoring.reasons import EVENT_REASONS, SUBSCRIPTION_REASONS
 from tocsin.stream.monitoring.state_instruments import StateInstruments
 from tocsin.stream.monitoring.weighted_histogram import WeightedHistogram
+from tocsin.stream.tasks.rows import Counts
 
 LATENCY_SECONDS: Final = (
     *(0.01, 0.025, 0.05, 0.075, 0.1, 0.125, 0.15, 0.2, 0.25, 0.3, 0.4, 0.5, 0.75, 1.0),
@@ -114,6 +115,7 @@ class Instruments:
                 self._phases.labels(query, phase)
         for phase in WORKER_PHASES:
             self._workers.labels(phase)
+        self.fallback(None)
 
     def _add_topics(self, registry: CollectorRegistry) -> None:
         self._lag = Gauge(
@@ -175,6 +177,12 @@ class Instruments:
             "Duration of a micro-batch's Kafka transactions, from begin to commit.",
             ["query"],
             buckets=PHASE_SECONDS,
+            registry=registry,
+        )
+        self._fallback = Gauge(
+            "tocsin_commit_fallback",
+            "1 while the driver writes all notifications because the tasks could not, by cause; otherwise 0.",
+            ["cause"],
             registry=registry,
         )
         self._workers = Counter(
@@ -249,6 +257,11 @@ class Instruments:
         self._past_retention.inc(sum(committed.past_retention.values()))
         for (topic, reason), count in committed.dead_letters.items():
             self._dead_letters.labels(topic, reason).inc(count)
+
+    def fallback(self, failure: Failure | None) -> None:
+        """Set why the tasks do not commit."""
+        for cause in CAUSES:
+            self._fallback.labels(cause).set(failure is not None and failure.cause == cause)
 
     def latencies(self, published: Sequence[tuple[int, int]], committed_ms: float) -> None:
         """Record the latency of events from their record timestamp to the commit.

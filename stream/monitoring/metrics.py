@@ -13,9 +13,9 @@ from tocsin.stream.base.common.wording import format_count
 from tocsin.stream.base.config.query_names import EVENTS, SUBSCRIPTIONS
 from tocsin.stream.commit.output import CommitResult
 from tocsin.stream.commit.trace import TRACE
-from tocsin.stream.kafka.formats.rows import Counts
 from tocsin.stream.monitoring.catch_up import format_catch_up
 from tocsin.stream.monitoring.instruments import Instruments
+from tocsin.stream.tasks.rows import Counts
 
 
 class MetricsSnapshot(msgspec.Struct):

@@ -13,8 +13,8 @@ from prometheus_client import CollectorRegistry, Counter
 
 from tocsin.stream.base.common.wording import LogFunction
 from tocsin.stream.base.config.settings import Settings
-from tocsin.stream.kafka.formats.match_task import JobRanking
-from tocsin.stream.kafka.formats.rows import Counts, Finding
+from tocsin.stream.tasks.match_task import JobRanking
+from tocsin.stream.tasks.rows import Counts, Finding
 
 DIFFERENCE, FAILURE = "ratification found a difference", "ratification failed"
 """The beginnings of the log lines."""
@@ -25,6 +25,7 @@ REPRODUCED_SETTINGS = (
     "kafka.bootstrap_servers",
     "topics.events",
     "events.format",
+    "events.message",
     "events.ignore_ranking",
     "matching.analyser",
     *(f"job.{name}" for name in ("emit", "top", *JobRanking.__struct_fields__)),
@@ -103,7 +104,9 @@ def _job_options(settings: Settings) -> Iterator[str]:
         table, _, field = name.partition(".")
         if (value := getattr(getattr(settings, table), field)) != getattr(getattr(Settings(), table), field):
             yield f"--set={name}={value}"
-    if settings.events.schema_file is not None:
-        yield f"--set=events.schema_file={Path(settings.events.schema_file).absolute()}"
+    events = settings.events.with_absolute_paths()
+    if events.schema_file is not None:
+        yield f"--set=events.schema_file={events.schema_file}"
+    yield from (f"--set=events.by_topic.{key}={value}" for key, value in events.by_topic.items())
     if (url := settings.registry.get("url")) and "@" not in url:
         yield f"--set=registry.url={url}"

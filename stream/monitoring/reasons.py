@@ -27,7 +27,7 @@ _CODES: Final = {
     "operator": "unknown",
     "expression": "too_deep too_many_leaves",
     "attribute": "name too_long",
-    "value": "empty_list list_too_long not_finite integer_range number_range type",
+    "value": "empty_list impossible list_too_long not_finite integer_range number_range",
     "range": "no_bound two_bounds type inverted time",
     "version": "syntax",
     "geo": "range",

@@ -10,8 +10,7 @@ import msgspec
 
 from tocsin.index.segments.storage.permissions import open_private
 from tocsin.stream.base.common.offsets import Offsets
-from tocsin.stream.base.config.job_log import JobLog, stderr_logger
-from tocsin.stream.base.config.log_format import LogFormat
+from tocsin.stream.base.config.job_log import JobLog
 from tocsin.stream.monitoring import metrics
 from tocsin.stream.monitoring.catch_up import CatchUp
 
@@ -38,16 +37,12 @@ class Reporter:
         Seconds between metrics lines.
     file
         A file to append the metrics to as well. The startup checks have verified that it is writable.
-    log_format
-        The format of the lines on stderr.
     log
-        Receives the lines instead of stderr.
+        Receives the lines.
     """
 
-    def __init__(
-        self, interval: float, file: str | None, log_format: LogFormat = "text", log: JobLog | None = None
-    ) -> None:
-        self._log = log or JobLog(stderr_logger(log_format))
+    def __init__(self, interval: float, file: str | None, log: JobLog) -> None:
+        self._log = log
         self._interval = interval
         self._file = None if file is None else Path(file)
         self._can_write = True

@@ -3,10 +3,7 @@
 from __future__ import annotations
 
 from tocsin.stream.base.common.wording import LogFunction
-from tocsin.stream.kafka.formats.rows import Counts
-
-WRITING_SHARE = 0.33
-"""The share of a micro-batch's time from which tasks that commit are clearly faster."""
+from tocsin.stream.tasks.rows import Counts
 
 SLOW_SHARE = 0.1
 """A slow event costs over ten times as much as another, so from this share on they take most of the workers' time."""
@@ -27,19 +24,6 @@ class Advice:
         is_due = self._in_a_row >= self.batches_in_a_row and not self._is_given
         self._is_given |= is_due
         return is_due
-
-
-class CommitAdvice(Advice):
-    """Watches the driver's writing, in a job with ``job.commit = "driver"``."""
-
-    def observe(self, is_backlog: bool, writing_seconds: float, seconds: float) -> None:
-        """Record a micro-batch. ``is_backlog`` must be False while the brokers are slow, since tasks would wait too."""
-        share = writing_seconds / max(seconds, 1e-3)
-        if self._becomes_due(is_backlog and share >= WRITING_SHARE):
-            self._log(
-                f"the driver spends {share:.0%} of the time of this backlog on writing its output; with "
-                'job.commit = "auto" the tasks write it in parallel, but each partition in transactions of its own'
-            )
 
 
 class SlowPathAdvice(Advice):

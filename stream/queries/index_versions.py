@@ -13,7 +13,7 @@ from tocsin.index.segments.handover import encode_version
 from tocsin.index.segments.manifest import latest_since
 from tocsin.index.segments.pins import pin_latest, unpin_before
 from tocsin.index.segments.run_pin import RunPin
-from tocsin.stream.base.common.offsets import Offsets
+from tocsin.stream.base.common.offsets import Offsets, covers
 from tocsin.stream.base.common.wording import LogFunction
 from tocsin.stream.commit.checkpoint import query_identity
 from tocsin.stream.commit.progress import IndexProgress
@@ -50,7 +50,7 @@ class Pins(Protocol):
 
 
 class PinnedVersion(NamedTuple):
-    """A version, and its ``manifest`` for `tocsin.stream.kafka.formats.match_task.MatchTask`."""
+    """A version, and its ``manifest`` for `tocsin.stream.tasks.match_task.MatchTask`."""
 
     version: int
     manifest: bytes
@@ -111,6 +111,8 @@ class FullWait:
     def wait(self, subscriptions_end: Callable[[], Offsets]) -> None:
         """Wait until the topic is indexed; raises like `IndexProgress.wait_for`."""
         self.progress.wait_for(subscriptions_end(), self.timeout)
+        if not covers(self.progress.indexed, self.barrier.offsets):
+            subscriptions_end()  # a transaction that has opened meanwhile can hide the barrier, and this reports it
 
     def try_wait(self, subscriptions_end: Callable[[], Offsets]) -> bool:
         """Wait until the topic is indexed, and return whether it is."""

@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 from collections import deque
 
-from tocsin.stream.kafka.formats.rows import Counts
+from tocsin.stream.tasks.rows import Counts
 
 SMALL_EVENTS = 2_000
 """The most events in a small micro-batch. This bounds the delay when events become costly all at once."""

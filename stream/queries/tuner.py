@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from tocsin.stream.base.common.offsets import SourceTopics
 from tocsin.stream.base.common.wording import LogFunction
-from tocsin.stream.queries.advice import CommitAdvice, SlowPathAdvice
+from tocsin.stream.queries.advice import SlowPathAdvice
 from tocsin.stream.queries.batch_size import BatchSize
 from tocsin.stream.queries.parallelism.idle_advice import IdleAdvice
 from tocsin.stream.queries.parallelism.load import BatchLoad
@@ -15,12 +15,11 @@ from tocsin.stream.queries.pass_planner import PassPlanner
 class Tuner:
     """Owns the batch size, the planner, the splitter and the advice. They change the speed, never the output."""
 
-    def __init__(self, topics: SourceTopics, size: BatchSize, log: LogFunction, *, tasks_commit: bool) -> None:
+    def __init__(self, topics: SourceTopics, size: BatchSize, log: LogFunction, *, always_shuffles: bool) -> None:
         self.size = size
         self.planner = PassPlanner()
-        self.splitter = RangeSplitter(needs_shuffle=tasks_commit)
+        self.splitter = RangeSplitter(always_shuffles)
         self._idle_advice = IdleAdvice(topics, log)
-        self._commit_advice = None if tasks_commit else CommitAdvice(log)
         self._slow_path_advice = SlowPathAdvice(log)
 
     def observe(self, load: BatchLoad) -> None:
@@ -29,6 +28,4 @@ class Tuner:
         self.planner.observe(load)
         self.splitter.observe(load, self.size.limit)
         self._idle_advice.observe(load, self.splitter.is_attached)
-        if self._commit_advice is not None:
-            self._commit_advice.observe(load.is_backlog, load.commit_seconds, load.seconds)
         self._slow_path_advice.observe(load.is_backlog, load.counts)

@@ -14,13 +14,13 @@ from tocsin.schemas.errors import TocsinError
 from tocsin.stream.base.common.wording import LogFunction
 from tocsin.stream.commit.progress import IndexProgress
 from tocsin.stream.commit.task_rows import WorkerFunction
-from tocsin.stream.kafka.formats import rows
-from tocsin.stream.kafka.formats.packed_rows import unpack
-from tocsin.stream.kafka.formats.rows import Kind
 from tocsin.stream.spark.cluster import has_checked_workers
 from tocsin.stream.spark.job_workers import map_in_workers
 from tocsin.stream.spark.shims import is_timestamp_overflow
 from tocsin.stream.spark.worker_check import find_problem
+from tocsin.stream.tasks import rows
+from tocsin.stream.tasks.packed_rows import unpack
+from tocsin.stream.tasks.rows import Kind
 
 if TYPE_CHECKING:
     from pyspark.sql import DataFrame
@@ -37,7 +37,7 @@ Rows = list[pa.RecordBatch]
 
 
 def map_partitions(frame: DataFrame, function: WorkerFunction) -> DataFrame:
-    """Build a one-stage plan that maps each partition to rows of `tocsin.stream.kafka.formats.rows`."""
+    """Build a one-stage plan that maps each partition to rows of `tocsin.stream.tasks.rows`."""
     return map_in_workers(frame, function, rows.SPARK_SCHEMA)
 
 
@@ -48,7 +48,7 @@ def run_passes(
     progress: IndexProgress,
     say: LogFunction,
 ) -> Iterator[Rows]:
-    """Run a micro-batch on the workers and yield the rows of each pass (see `tocsin.stream.kafka.formats.rows`).
+    """Run a micro-batch on the workers and yield the rows of each pass (see `tocsin.stream.tasks.rows`).
 
     If a task postpones the micro-batch, another pass follows, with exponential backoff from 0.5 to 10 seconds. This
     time does not count towards the causality timeout. Only the rows of the last pass are complete. A pass that fails

@@ -8,6 +8,9 @@ from tocsin.index.primitives.jit.host import available_cores, available_memory
 
 MIN_MEGABYTES = 1024
 
+MAX_MEGABYTES = 31 * 1024
+"""Beyond this, Java drops compressed pointers, and a heap holds less."""
+
 SLOT_MEGABYTES = 512
 """A local driver is the executor too, and holds a decompressed poll of Kafka and its copies for each running task."""
 
@@ -22,5 +25,5 @@ def default_heap(master: str) -> str:
     megabytes = 0
     if local := _LOCAL_MASTER.match(master):
         slots = available_cores() if local["slots"] == "*" else int(local["slots"])
-        megabytes = min(SLOT_MEGABYTES * slots, int(MEMORY_SHARE * available_memory()) >> 20)
+        megabytes = min(SLOT_MEGABYTES * slots, int(MEMORY_SHARE * available_memory()) >> 20, MAX_MEGABYTES)
     return f"{max(megabytes, MIN_MEGABYTES)}m"

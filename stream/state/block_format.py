@@ -16,7 +16,7 @@ import pyarrow.compute as pc
 from tocsin.index.primitives.columns.byte_rows import ByteRows
 from tocsin.index.primitives.jit.annotations import Int64s
 from tocsin.stream.base.common.arrow_columns import from_arrow, to_list
-from tocsin.stream.kafka.formats.entries import Entry
+from tocsin.stream.records.entries import Entry
 from tocsin.stream.state.entry_columns import NUMBERS, SEPARATOR, EntryColumns
 
 BLOCK_ENTRIES, BLOCK_BYTES = 256, 2**15

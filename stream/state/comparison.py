@@ -14,7 +14,7 @@ from tocsin.index.segments.stored_subscriptions import StoredSubscriptions
 from tocsin.schemas.codecs.json_codec import encode_subscription
 from tocsin.schemas.errors import ValidationError
 from tocsin.schemas.records import Subscription
-from tocsin.stream.kafka.formats.entries import Entry
+from tocsin.stream.records.entries import Entry
 from tocsin.stream.state.entry_reader import EntryReader, RecordGone
 from tocsin.stream.state.index_contents import AMBIGUOUS, IndexContents
 from tocsin.stream.state.store import StateStore

@@ -11,7 +11,7 @@ from typing import NamedTuple
 import numpy as np
 
 from tocsin.index.primitives.jit.annotations import Int64s
-from tocsin.stream.kafka.formats.entries import Entry
+from tocsin.stream.records.entries import Entry
 from tocsin.stream.state import block_locator
 from tocsin.stream.state.block_format import Block, DamagedBlock, encode_blocks
 from tocsin.stream.state.block_locator import BlockLocator

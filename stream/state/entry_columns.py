@@ -11,7 +11,7 @@ import pyarrow as pa
 
 from tocsin.index.primitives.jit.annotations import Bools, Int64s
 from tocsin.stream.base.common.arrow_columns import from_arrow
-from tocsin.stream.kafka.formats.entries import Entry
+from tocsin.stream.records.entries import Entry
 
 NUMBERS = ("partition", "offset", "timestamp", "seeded")
 

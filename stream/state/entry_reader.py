@@ -14,8 +14,8 @@ from tocsin.schemas.limits import NO_LIMITS
 from tocsin.schemas.records import Subscription
 from tocsin.stream.base.config.secrets import resolve_table
 from tocsin.stream.base.config.settings import Settings
-from tocsin.stream.kafka.formats.decoding import Decoding, SubscriptionDecoder, subscription_decoder
-from tocsin.stream.kafka.formats.entries import Entry
+from tocsin.stream.records.decoding import Decoding, SubscriptionDecoder, subscription_decoder
+from tocsin.stream.records.entries import Entry
 
 UNKNOWN_FEATURES = frozenset(
     {

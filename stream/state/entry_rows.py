@@ -9,7 +9,7 @@ from typing import Any
 
 import msgspec
 
-from tocsin.stream.kafka.formats.entries import Entry, decode_entry, encode_entry
+from tocsin.stream.records.entries import Entry, decode_entry, encode_entry
 
 SCHEMA = """
     CREATE TABLE IF NOT EXISTS entries (

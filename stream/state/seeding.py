@@ -12,8 +12,9 @@ from tocsin.schemas.codecs.json_codec import decode_id, encode_subscription
 from tocsin.schemas.errors import ValidationError
 from tocsin.schemas.limits import NO_LIMITS
 from tocsin.schemas.records import Subscription
-from tocsin.stream.kafka.formats.entries import Entry, merge, write_entry
 from tocsin.stream.kafka.partitioners import PartitionCheck
+from tocsin.stream.records.entries import Entry, merge
+from tocsin.stream.records.messages import entry_of
 
 
 def merge_positions(entries: dict[bytes, Entry], records: Iterable[Message], placing: PartitionCheck) -> None:
@@ -23,7 +24,7 @@ def merge_positions(entries: dict[bytes, Entry], records: Iterable[Message], pla
             id_ = decode_id(record.key(), NO_LIMITS).encode()
         except ValidationError:
             continue
-        write = write_entry(record.partition() or 0, record.offset() or 0, record.timestamp()[1])
+        write = entry_of(record)
         if not placing.allows(id_, write.partition):
             write = Entry(write.read)
         elif record.value() is not None:

@@ -22,10 +22,10 @@ from tocsin.schemas.records import DeadLetter, Subscription
 from tocsin.stream.base.common.offsets import Offsets, at_least, covers, distance
 from tocsin.stream.base.common.wording import LogFunction
 from tocsin.stream.commit import failpoints
-from tocsin.stream.kafka.formats.entries import Entry
+from tocsin.stream.records.entries import Entry
 from tocsin.stream.state.barrier import Barrier
 from tocsin.stream.state.changelog import Changelog
-from tocsin.stream.state.entry_reader import decode_accepted
+from tocsin.stream.state.entry_reader import EntryReader, RecordGone
 from tocsin.stream.state.reconciler import Reconciler
 from tocsin.stream.state.resolver import Advance, Resolver
 from tocsin.stream.state.store import StateStore
@@ -60,10 +60,6 @@ class Maintenance:
     retention_seconds: float
 
 
-_NO_MAINTENANCE = Maintenance(initial_end={0: 2**63}, source_end=dict, state_end=int, retention_seconds=0.0)
-"""Maintenance begins once the index has reached the initial end, and no index reaches this one."""
-
-
 class SubscriptionState:
     """The latest accepted write of each id. The subscription query changes it, and another thread may `verify` it.
 
@@ -81,6 +77,8 @@ class SubscriptionState:
         Told of restored subscriptions that the engine fails to build, and of writes whose order is unknown.
     reconciler
         Compares the index with the state.
+    reader
+        Reads the subscriptions that the index lacks.
     """
 
     def __init__(
@@ -88,23 +86,25 @@ class SubscriptionState:
         store: StateStore,
         changelog: Changelog,
         writer: IndexWriter,
-        maintenance: Maintenance | None = None,
-        barrier: Barrier | None = None,
-        log: LogFunction = lambda _: None,
-        reconciler: Reconciler | None = None,
+        maintenance: Maintenance,
+        barrier: Barrier,
+        log: LogFunction,
+        reconciler: Reconciler,
+        reader: EntryReader,
     ) -> None:
         self._lock = threading.RLock()
         self._reconciler = reconciler
+        self._reader = reader
         self._is_verified = False
         self._store = store
         self._changelog = changelog
         self._writer = writer
         self._log = log
-        self._maintenance = maintenance or _NO_MAINTENANCE
+        self._maintenance = maintenance
         self._horizon: Offsets | None = None
         self._horizon_at = 0.0
         self._unmarked = 0
-        self.barrier = barrier or Barrier()
+        self.barrier = barrier
         self.ties = TieLog(log)
         if store.status.position.partial:
             self.barrier.advance()
@@ -149,8 +149,7 @@ class SubscriptionState:
         TocsinError
             As for `Reconciler.reconcile`.
         """
-        if (reconciler := self._reconciler) is None:
-            return 0
+        reconciler = self._reconciler
         if self._is_verified:  # from then on only one thread calls this, and hashing a merged segment takes a while
             reconciler.open_latest(advance)
         with self._holding(waiting):
@@ -160,7 +159,7 @@ class SubscriptionState:
     def take_counts(self, waiting: Callable[[], None] = lambda: None) -> Counter[str]:
         """Return `Reconciler.take_counts`. ``waiting`` is as for `verify`."""
         with self._holding(waiting):
-            return Counter() if self._reconciler is None else self._reconciler.take_counts()
+            return self._reconciler.take_counts()
 
     @contextmanager
     def _holding(self, waiting: Callable[[], None]) -> Iterator[None]:
@@ -220,10 +219,13 @@ class SubscriptionState:
         engine, restored = engine_named(task.engine), {}
         for id_, entry in missing.items():
             advance(0)
-            if entry.record is None or indexed.get(id_) == entry.record:
+            if id_ in indexed and indexed[id_] == entry.record:
                 continue
             try:
-                restored[id_] = indexer.check_engine(engine, decode_accepted(id_, entry.record))
+                restored[id_] = indexer.check_engine(engine, self._reader.read(id_, entry))
+            except RecordGone as error:
+                if id_ not in indexed:
+                    self._log(f"error: {error}")
             except ValidationError as error:  # the engine or the analyser has changed
                 where = task.topic, entry.partition, entry.offset
                 letter = DeadLetter(id_.encode(), entry.record, error.code, str(error), *where)

@@ -12,7 +12,7 @@ from confluent_kafka import Message
 
 from tocsin.schemas.errors import TocsinError
 from tocsin.stream.base.common.offsets import Offsets
-from tocsin.stream.kafka.formats.entries import Entry
+from tocsin.stream.records.entries import Entry
 
 POSITION_KEY = b"\xffposition"
 """The key of the state topic's record that holds the `Position`. It is not UTF-8, so no id can equal it."""

@@ -7,7 +7,7 @@ import time
 from collections.abc import Callable, Sequence
 
 from tocsin.stream.base.common.wording import LogFunction, format_count
-from tocsin.stream.kafka.formats.entries import Entry
+from tocsin.stream.records.entries import Entry
 
 WARNING_SECONDS = 60.0
 IDS_SHOWN = 5

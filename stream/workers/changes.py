@@ -16,9 +16,9 @@ from tocsin.schemas.codecs.json_codec import encode_subscription
 from tocsin.schemas.errors import ValidationError
 from tocsin.schemas.records import Subscription
 from tocsin.stream.base.common.arrow_columns import distinct_rows
-from tocsin.stream.kafka.formats import pieces, rows
-from tocsin.stream.kafka.formats.entries import Entry, encode_entry, merge, supersedes
-from tocsin.stream.kafka.formats.rows import Kind
+from tocsin.stream.records.entries import Entry, encode_entry, merge, supersedes
+from tocsin.stream.tasks import pieces, rows
+from tocsin.stream.tasks.rows import Kind
 from tocsin.stream.workers.bound_writes import BoundWrites, encode_entries
 
 Position = tuple[int, int]

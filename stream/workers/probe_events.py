@@ -16,10 +16,10 @@ from tocsin.index.tools.ratify import Address, EventResult
 from tocsin.index.tools.satisfying import satisfying_record, to_document, valid_millis
 from tocsin.index.tools.verify import Difference
 from tocsin.schemas.records import Event, Subscription
-from tocsin.stream.kafka.formats.decoding import Decoding
-from tocsin.stream.kafka.formats.match_task import JobRanking, MatchTask
-from tocsin.stream.kafka.formats.record_headers import COLUMN_TYPE, HEADERS, KEY, TOPIC
-from tocsin.stream.kafka.formats.reference_decoding import decode_record
+from tocsin.stream.records.decoding import Decoding
+from tocsin.stream.records.record_headers import COLUMN_TYPE, HEADERS, KEY, TOPIC
+from tocsin.stream.records.reference_decoding import decode_record
+from tocsin.stream.tasks.match_task import JobRanking, MatchTask
 from tocsin.stream.workers.cpu_budget import MAX_ROUND_SECONDS
 from tocsin.stream.workers.ratifier import Answered
 

@@ -12,8 +12,8 @@ from tocsin.index.contract.engine import TooManyMatches
 from tocsin.index.search.reader import Snapshot
 from tocsin.index.tools.ratify import Address, nth_address
 from tocsin.schemas.errors import first_line
-from tocsin.stream.kafka.formats.match_task import MatchTask
-from tocsin.stream.kafka.formats.rows import Counts, Finding
+from tocsin.stream.tasks.match_task import MatchTask
+from tocsin.stream.tasks.rows import Counts, Finding
 from tocsin.stream.workers.cpu_budget import MAX_ROUND_SECONDS, CpuBudget, can_interrupt, run_within
 from tocsin.stream.workers.probe_events import Answer, MatchedProbes, Probe
 from tocsin.stream.workers.ratifier import MAX_FINDINGS

@@ -12,7 +12,7 @@ from typing import NamedTuple
 
 from tocsin.index.segments.storage import transfer_files
 from tocsin.schemas.errors import TocsinError
-from tocsin.stream.kafka.formats.spool import PROGRESS_SUFFIX
+from tocsin.stream.tasks.spool import PROGRESS_SUFFIX
 
 REPORT_SECONDS = 1.0
 """The pause between two reports of a task, and before its first."""

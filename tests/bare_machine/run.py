@@ -9,15 +9,16 @@ package index and certificates. Its mounts and processes have namespaces of thei
 from __future__ import annotations
 
 import os
+import re
 import shutil
 import ssl
 import subprocess
+import sys
 import time
 
 from benchmarks.support.command import parser
 from benchmarks.support.command import run as run_command
 from benchmarks.support.releases import ROOT
-from deploy.install import read_pip_settings
 from tests.support.environments import report
 from tocsin.schemas.errors import TocsinError
 
@@ -52,7 +53,10 @@ def create_root() -> None:
 def share_network_settings() -> dict[str, str]:
     """Copy the host's certificates into the root, and return the variables with which it reaches the registries."""
     variables = {name: value for name, value in os.environ.items() if name.lower().endswith("_proxy")}
-    if index := read_pip_settings().get("index-url"):
+    # "pip config get" reads only one of pip's files.
+    listing = subprocess.check_output([sys.executable, "-m", "pip", "config", "list"], text=True)
+    indexes = dict(re.findall(r"^(\S+)\.index-url='(.+)'$", listing, re.MULTILINE))
+    if index := indexes.get(":env:") or indexes.get("install") or indexes.get("global"):
         variables["PIP_INDEX_URL"] = index
     if bundle := ssl.get_default_verify_paths().cafile:
         shutil.copy(bundle, FOLDER / CERTIFICATES)

@@ -1,5 +1,7 @@
 """The published tables are those of the stored run, and differences within the noise are marked."""
 
+import re
+
 import pytest
 
 from benchmarks.figures import run
@@ -77,8 +79,8 @@ def test_measuring_one_part_keeps_the_figures_and_the_setting_of_the_other(measu
     figures.unfinished.remove(measured)
     sections = format_sections(figures)
     assert [name for name, text in format_sections(stored).items() if text != sections[name]] == ["setting"]
-    assert f"The {measured}: Tocsin 9.0.0. 96 cores" in sections["setting"]
-    assert f"The {kept}: {stored.settings[kept].software}" in sections["setting"]
+    assert f"the {measured}: Tocsin 9.0.0. 96 cores" in sections["setting"]
+    assert re.search(f"the {kept}[^:]*: {re.escape(stored.settings[kept].software)}", sections["setting"])
 
     write_json(run.FILE, figures)
     assert run.prepare_figures(setting, [measured], resume=True) == figures

@@ -13,7 +13,7 @@ import pytest
 from benchmarks.harness.load import Arrival
 from benchmarks.latency.timeline import PHASES, read_batches
 from tocsin.stream.commit.trace import BatchTrace
-from tocsin.stream.kafka.formats.rows import Counts
+from tocsin.stream.tasks.rows import Counts
 
 BEGAN = 1_800_000_000.0
 QUERY, OTHER = "the-query", "another"

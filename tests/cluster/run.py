@@ -73,7 +73,7 @@ def _inject(incidents, names, load):
 def main():
     cli = parser("tests.cluster.run", __doc__)
     cli.add_argument("incidents", nargs="*", metavar="INCIDENT", help=f"some of {', '.join(INCIDENTS)} (all)")
-    cli.add_argument("--commit", choices=("driver", "tasks", "auto"), default="tasks", help="job.commit (tasks)")
+    cli.add_argument("--commit", choices=("driver", "tasks", "auto"), default="auto", help="job.commit (auto)")
     cli.add_argument("--shards", type=count, default=1, help="number of shards of the index (1)")
     options = cli.parse_args()
     if unknown := set(options.incidents) - set(INCIDENTS):

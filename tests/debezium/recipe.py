@@ -16,7 +16,7 @@ from tests.e2e.harness import PATIENCE, JobUnderTest, Topics, quiet, started
 from tests.support.stream.brokers import Broker
 from tests.support.waiting import wait_for
 from tocsin.schemas.errors import ValidationError
-from tocsin.stream.kafka.formats.decoding import Decoding, event_decoder
+from tocsin.stream.records.decoding import Decoding, event_decoder
 
 PAGE = (Path(__file__).parents[2] / "docs" / "connect.md").read_text(encoding="utf-8")
 CHANGES, OUTBOX_ROWS = 600, 40

@@ -1,4 +1,4 @@
-"""The timelines and the code of ``docs/alerts.md`` give the alerts that the page shows."""
+"""The timelines and the code of ``docs/alerts.md`` and ``docs/end-users.md`` give the alerts that they show."""
 
 import re
 from pathlib import Path
@@ -7,10 +7,11 @@ import pytest
 
 from tests.support.index.alert_pair import check_timeline, find_timelines
 
-pytestmark = pytest.mark.filterwarnings("ignore:.*(late event|can end a run|ended by an event| ignored |several)")
+pytestmark = pytest.mark.filterwarnings("ignore:.*(late event|can end a run| ignored |several)")
 
-PAGE = (Path(__file__).parents[2] / "docs" / "alerts.md").read_text()
-TIMELINES = find_timelines(PAGE)
+DOCS = Path(__file__).parents[2] / "docs"
+PAGE = (DOCS / "alerts.md").read_text()
+TIMELINES = find_timelines(PAGE) + find_timelines((DOCS / "end-users.md").read_text())
 
 
 @pytest.mark.parametrize(("subscription", "table"), TIMELINES, ids=range(len(TIMELINES)))

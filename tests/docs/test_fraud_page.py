@@ -34,10 +34,10 @@ def test_the_rule_for_incomplete_payments_reports_each_one_that_a_sum_leaves_out
     matcher.add("incomplete", text)
     matcher.add("sum", "true", alert={"per": "card", "sum": "amount", "over": 9, "within": "1h"})
     cards = "c1", None, [None], {"number": 1}
-    amounts = 10, 10**30, "10", 0, -10, None, float("inf"), float("nan"), [10, 20], [5, 5], [10, "x"], {"value": 10}
+    amounts = 10, 10**30, float("inf"), "10", 0, -10, None, float("nan"), [10, 20], [5, 5], [10, "x"], {"value": 10}
     events = [{"type": "payment", "card": card, "amount": amount} for card in cards for amount in amounts]
     results = matcher.notify(events, [datetime(2026, 3, 1, tzinfo=UTC)] * len(events))
-    assert [[one.id for one in own] for own in results] == [["sum"]] * 2 + [["incomplete"]] * (len(events) - 2)
+    assert [[one.id for one in own] for own in results] == [["sum"]] * 3 + [["incomplete"]] * (len(events) - 3)
 
 
 @pytest.mark.filterwarnings("error")

@@ -33,11 +33,15 @@ def spark_or_none(request: pytest.FixtureRequest) -> Any:
 
 @pytest.fixture(scope="session")
 def shared_job(broker: Any, tmp_path_factory: pytest.TempPathFactory) -> Iterator[JobUnderTest]:
-    """The job, not yet started. Its low limits make small tests span several batches and spool their output."""
+    """The job, not yet started. Its low limits make small tests span several batches and spool their output.
+
+    With those limits the tasks would commit even small batches, and the tests arm the driver's failpoints.
+    """
     connector_jars()  # a first download must not use up the time that the job has to start
     folder = tmp_path_factory.mktemp("shared")
     limits = {"max_events_per_batch": 100, "max_subscriptions_per_batch": 500, "spool_bytes": 10_000}
-    job = JobUnderTest(broker.bootstrap_servers, Topics(), folder, metrics_file=folder / "metrics", **limits)
+    settings = limits | {"commit": "driver", "metrics_file": folder / "metrics"}
+    job = JobUnderTest(broker.bootstrap_servers, Topics(), folder, **settings)
     ensure_topics(job.settings)
     for topic in (job.topics.events, job.topics.subscriptions):  # test_timestamps.py writes far-future timestamps
         set_topic_config(broker.bootstrap_servers, topic, "message.timestamp.after.max.ms", str(2**63 - 1))

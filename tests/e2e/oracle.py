@@ -14,7 +14,7 @@ from tocsin.schemas.codecs.json_codec import decode_subscription
 from tocsin.schemas.codecs.json_event import decode_event
 from tocsin.schemas.records import NO_RANKING, Ranking, Subscription
 from tocsin.schemas.semantics.reference.oracle import as_score, best_matches
-from tocsin.stream.kafka.formats.match_task import JobRanking
+from tocsin.stream.tasks.match_task import JobRanking
 
 Answer = list[tuple[str, float]]
 """Subscription id and score of an event's notifications, in rank order."""

@@ -1,4 +1,4 @@
-"""With ``job.commit = "auto"``, small and large micro-batches survive kills of whichever process commits them."""
+"""With the default ``job.commit``, small and large micro-batches survive kills of whichever process commits them."""
 
 import signal
 
@@ -9,9 +9,9 @@ from tocsin.stream.commit.checkpoint import last_batches
 from tocsin.stream.commit.failpoints import TASK_PLACES
 
 LIMIT = 40_000
-"""The most output that a task may return to the driver, in bytes."""
+"""The setting ``job.spool_bytes``. The tasks commit if half as much output is expected."""
 
-JOB = {"commit": "auto", "top": 3, "spool_bytes": LIMIT, "include_event": "true"}
+JOB = {"top": 3, "spool_bytes": LIMIT, "include_event": "true"}
 
 
 def test_kills_of_the_tasks_and_of_the_driver_lose_and_repeat_nothing(broker, spark, tmp_path):
@@ -19,13 +19,15 @@ def test_kills_of_the_tasks_and_of_the_driver_lose_and_repeat_nothing(broker, sp
         exchange = Exchange(job, client)
 
         def publish_large(count=5):
-            """Each event exceeds the limit alone, so the tasks commit it in any micro-batch."""
+            """Each event exceeds the limit alone. Once the job expects that, the tasks commit any micro-batch."""
             exchange.publish(count, padding="x" * LIMIT)
 
         job.arm(TASK_PLACES[0], signal.SIGKILL)
         exchange.publish(5)
         exchange.check()
-        assert job.armed, "a task committed a small micro-batch"
+        publish_large(1)
+        exchange.check()
+        assert job.armed, "a task committed a micro-batch that was expected to be small"
 
         for place in TASK_PLACES:
             job.arm(place, signal.SIGKILL)

@@ -16,6 +16,7 @@ from confluent_kafka import Producer
 
 from tests.e2e.harness import PATIENCE, Client, Coordinates, JobUnderTest, quiet, running_job
 from tests.faults.history import History, Order
+from tests.support.waiting import wait_for
 from tocsin.index.segments.manifest import latest
 
 ROUNDS = 100
@@ -147,6 +148,8 @@ def test_a_change_acknowledged_behind_an_open_transaction_is_applied(writer: Wri
         writer.change(writer.changes_of_a_round())
         writer.publish()
         time.sleep(0.08 * (n % 8))  # most of the time the event's batch has begun before the transaction ends
+        if n == 0:
+            wait_for(lambda: "events wait for an open transaction" in writer.job.process.log.read_text(), PATIENCE)
         producer.commit_transaction(60)
         writer.note({f"open-{other}": "round < 0" for other in range(IDS)})
     writer.check()

@@ -92,4 +92,4 @@ def test_every_event_meets_one_whole_set(live, client, command):
     assert len(met) == published.result()
     assert {(len(labels), len(set(labels))) for labels in met.values()} == {(30, 1)}
     assert len({labels[0] for labels in met.values()}) > 1
-    assert client.replace({}, wait=True).removed == 1200
+    assert client.replace({}, wait=True, allow_empty=True).removed == 1200

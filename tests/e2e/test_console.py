@@ -12,7 +12,7 @@ import pytest
 from msgspec.structs import replace
 from playwright.sync_api import expect
 
-from tests.support.browser import chromium, needs_browser
+from tests.support.browser import chromium, needs_browser, signed_in_page
 from tests.support.stream.console import run_command
 from tests.support.stream.own_topics import settings_of_its_own
 from tests.support.stream.served import PATIENCE, TOKEN, served
@@ -49,12 +49,12 @@ def api(live):
 def page(browser):
     """A page on which no script fails, nothing violates the security policy, and nothing leaves this machine."""
     problems = []
-    with closing(browser.new_page()) as page:
+    with closing(signed_in_page(browser)) as page:
         page.set_default_timeout(PATIENCE * 1000)
         page.on("pageerror", problems.append)
         page.on("console", lambda line: re.search("Security Policy|Trusted", line.text) and problems.append(line.text))
         page.on("request", lambda request: request.url.startswith("http://127.0.0.1:") or problems.append(request.url))
-        page.on("dialog", lambda dialog: dialog.accept() if dialog.type == "confirm" else problems.append(dialog))
+        page.on("dialog", lambda dialog: dialog.accept() if dialog.type != "alert" else problems.append(dialog))
         yield page
     assert problems == []
 
@@ -103,7 +103,7 @@ def test_a_subscription_is_saved_notified_explained_and_deleted_with_all_text_sh
     page.fill("#filter", f"note = '{MARKUP}' and (late > 60 or not airport = 'JFK')")
     expect(page.locator("#preview .sample").first).to_contain_text(MARKUP)
     page.fill("#id", MARKUP)
-    page.fill("#labels", f"<i>={MARKUP}")
+    page.fill("#labels", f'<i>="{MARKUP}"')
     page.click("#save")
     expect(page.locator("#saved")).to_have_text(f"The job has accepted {MARKUP}.")
     entry = page.locator("#subscriptions li")
@@ -263,6 +263,10 @@ def test_a_phone_that_opens_the_page_shows_earlier_alerts_with_their_status_and_
     status.scroll_into_view_if_needed()
     expect(status).to_be_in_viewport(ratio=1)
     expect(page.locator("#firing li", has_text="oven=a")).to_be_visible()
+    for search, count in (("nosuch", 0), (" earl ", 1)):
+        page.fill("#firing-query", search)
+        page.press("#firing-query", "Enter")
+        expect(page.locator("#firing-note")).to_contain_text(f"{count} as of")
     page.click("#policy summary")
     fields = page.locator("#policy [name]").all()
     assert {field.get_attribute("name") for field in fields} == AlertPolicy.__optional_keys__
@@ -365,6 +369,9 @@ def test_an_explanation_gives_the_rank_or_who_took_the_place(page, api):
         page.fill("#event", f'{{"bid": 1, "$top": {top}}}')
         page.get_by_role("button", name="Test", exact=True).click()
         expect(page.locator("#event-explanation")).to_contain_text(text)
+        expect(page.locator("#event-outcome")).to_have_class(f"notice {'good' if top == 2 else 'warn'}")
+    expect(page.locator("#event-outcome")).to_contain_text("2 subscriptions, of which the best 1 would be notified")
+    expect(page.locator("#event-outcome")).to_contain_text("low would not be notified")
     for path in paths:  # the next test counts the subscriptions
         assert api("DELETE", path).status == 200
 
@@ -381,7 +388,12 @@ def test_the_list_is_paged_and_searched_and_an_update_keeps_the_fields_that_are_
     expect(ids).to_have_text(["s25", "s26", "s27", "s28", "s29"])
     expect(next_).to_be_disabled()
     expect(next_).to_be_focused()
-    for search, found in (("s28", ["s28", "s29"]), ("note=a, b=c", ["s27"])):
+    for search, found in (
+        (" s28 ", ["s28"]),
+        ("nosuch", []),
+        ("s0", [f"s0{n}" for n in range(10)]),
+        ('note="a, b=c"', ["s27"]),
+    ):
         page.fill("#query", search)
         page.press("#query", "Enter")
         expect(ids).to_have_text(found)
@@ -471,9 +483,10 @@ def test_a_running_job_is_not_shown_as_matching_while_the_brokers_are_unreachabl
 
 
 def test_the_api_page_describes_every_route_and_type_without_a_token(page, broker):
-    with served(settings_of_its_own(broker), token=TOKEN) as api:
+    page.add_init_script("sessionStorage.clear()")
+    with served(settings_of_its_own(broker)) as api:
         document = api("GET", "/openapi.json").body
-        page.goto(f"{api.url}/docs")
+        page.goto(f"{api.url}/docs/")
         routes = [method.upper() + path for path, methods in document["paths"].items() for method in methods]
         expect(page.locator("#routes h3")).to_have_text(routes)
     expect(page.locator("#types h3")).to_have_count(len(document["components"]["schemas"]))
@@ -484,7 +497,8 @@ def test_the_api_page_describes_every_route_and_type_without_a_token(page, broke
 
 
 def test_the_console_asks_for_the_token_and_then_charts_the_status(page, live):
-    with served(live[0].settings, token=TOKEN) as api:
+    page.add_init_script("sessionStorage.clear()")
+    with served(live[0].settings) as api:
         page.goto(api.url)
         page.fill("#token", "wrong")
         page.press("#token", "Enter")

@@ -13,6 +13,7 @@ import tomllib
 import traceback
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import chdir, closing
+from itertools import islice
 from pathlib import Path
 from types import SimpleNamespace
 
@@ -30,6 +31,7 @@ from tocsin.stream.base.common.lock import read_holder
 from tocsin.stream.commit import failpoints
 from tocsin.stream.kafka import clients
 from tocsin.stream.kafka.topics import ensure_topics
+from tocsin.stream.queries import task_commits
 from tocsin.stream.spark import shims
 from tocsin.stream.spark.scheduler import Scheduler
 
@@ -198,6 +200,30 @@ def test_scheduled_runs_on_new_disks_give_the_output_of_one_run(spark, own, tmp_
     client.publish([{"n": 1}])
     time.sleep(5)
     assert run() == [("quiet", "silent")]
+
+
+@pytest.mark.parametrize("shards", [1, pytest.param(2, marks=pytest.mark.exhaustive)])
+def test_the_driver_finishes_a_scheduled_run_whose_tasks_fail_in_part(spark, own, monkeypatch, records, shards):
+    def commit_partition(plan, function, batches):
+        from pyspark import TaskContext
+
+        from tocsin.stream.commit import task_output
+
+        yield from task_output.commit_partition(plan, function, islice(batches, 1) if shards == 1 else batches)
+        if TaskContext.get().partitionId() == 0:
+            raise RuntimeError("a broken worker")
+
+    monkeypatch.setattr(task_commits, "commit_partition", commit_partition)
+    own.config["job"] |= {"shards": shards, "include_event": True, "alert_grace_seconds": 0}
+    own.client.subscribe({"plain": {"filter": "n >= 0"}, "third": {"filter": "n < 3", "alert": THIRD}})
+    places = own.client.publish([{"n": n} for n in range(9_000)])
+    with tocsin.spark.start(spark, own.config, available_now=True) as job:
+        assert job.wait(PATIENCE)
+    own.client.drain()
+    found = [(n["event"]["partition"], n["event"]["offset"]) for n in own.client.found if "alert" not in n]
+    assert sorted(found) == sorted(places)
+    assert len(own.client.found) == len(places) + 1
+    assert any("the driver writes everything" in record.getMessage() for record in records)
 
 
 def test_a_scheduled_run_matches_what_retention_has_left_and_then_fails_once(spark, own, tmp_path):

@@ -51,6 +51,7 @@ def running(broker: Any, tmp_path_factory: pytest.TempPathFactory) -> Iterator[t
     settings = {
         "spark.spark.driver.memory": "512m",
         "job.max_matches_at_once": AT_ONCE,
+        "job.commit": "driver",  # whose memory is the subject
         "job.spool_bytes": 1_000_000,
         "job.max_events_per_batch": 500,
         "job.metrics_file": folder / "metrics.jsonl",

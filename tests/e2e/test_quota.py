@@ -15,7 +15,7 @@ EVENTS = 4_000
 
 
 @pytest.mark.exhaustive
-@pytest.mark.parametrize("commit", ["driver", "tasks"])
+@pytest.mark.parametrize("commit", ["driver", "tasks", "auto"])
 def test_a_backlog_that_outlasts_the_transaction_timeout_arrives_once(broker, spark, tmp_path, commit):
     """30 MB at 1 MiB/s, of which the broker lets 10 MB pass at once."""
     servers, name, rng = broker.bootstrap_servers, f"quota-{commit}", random.Random(1)
@@ -24,8 +24,8 @@ def test_a_backlog_that_outlasts_the_transaction_timeout_arrives_once(broker, sp
     settings = {"commit": commit, "include_event": "true", "transaction_timeout_ms": 10_000, **more}
 
     def names_the_quota():
-        lines = dict(_lines(status_of(job.settings)))
-        return "a quota of the brokers throttles the output of events" in lines.get("slowed", "")
+        delays = [text for name, text in _lines(status_of(job.settings)) if name == "slowed"]
+        return any("a quota of the brokers throttles the output of events" in text for text in delays)
 
     with running_job(servers, tmp_path, spark=spark, **settings) as (job, client):
         client.subscribe({"s": {"filter": "a = 1"}})

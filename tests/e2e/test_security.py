@@ -10,13 +10,16 @@ import json
 import re
 import subprocess
 import sys
+import time
 import urllib.request
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing
 from pathlib import Path
 from types import SimpleNamespace
 from typing import Any
 
+import msgspec
 import psutil
 import pytest
 import trustme
@@ -29,8 +32,13 @@ from cryptography.hazmat.primitives.serialization import pkcs12
 import tocsin
 from tests.e2e.harness import Client, JobUnderTest, Topics, quiet, started
 from tests.e2e.secure import CERTIFIED, Rule, SecureBroker, client_files, prefixed, secure_broker, topic
+from tests.support.stream.committing_tasks import Job
 from tests.support.stream.indexing import Indexing
+from tests.support.stream.router import Router
+from tests.support.stream.routing import Record
+from tests.support.stream.shard_workload import index_of
 from tocsin.schemas.errors import TocsinError
+from tocsin.stream.apps.client.scope_guard import guard_scope
 from tocsin.stream.base.common.stop import StopRequest
 from tocsin.stream.base.config.query_names import state_topic_of
 from tocsin.stream.base.config.settings import Settings, load_settings
@@ -289,6 +297,100 @@ def test_clients_with_the_documented_acls_pause_and_replace_at_once(secured: Sec
             assert [one.paused for one in client.subscriptions()] == [True] * 40 + [False] * 4
     finally:
         job.stop()
+
+
+def test_a_replay_that_may_not_mark_sends_nothing(secured: SecureBroker, tmp_path: Path) -> None:
+    job = Indexing(secured.plain, tmp_path, partitions=1)
+    own, name = job.topics, job.settings.job.name
+    headers = {"reason": "event.syntax", "message": "", "topic": own.events, "partition": "0", "offset": "0"}
+    job.producer.produce(own.dead_letters, b"{}", headers={f"tocsin.{key}": text for key, text in headers.items()})
+    assert job.producer.flush(30) == 0
+    reading = [*topic(own.dead_letters, AclOperation.READ), prefixed(ResourceType.GROUP, f"{name}-", AclOperation.READ)]
+    secured.allow("tocsin", [*reading, *topic(own.events, AclOperation.WRITE)])
+    with tocsin.Client(settings=_settings(own, secured.secure, **_login(secured), **{"job.name": name})) as client:
+        letters = client.dead_letters()
+        with pytest.raises(TocsinError, match=f"Write.*{own.dead_letters}"):
+            client.replay(letters)
+        assert job.records(own.events, 0) == []
+        secured.allow("tocsin", topic(own.dead_letters, AclOperation.WRITE))
+        assert [len(client.replay(letters).sent) for _ in range(2)] == [1, 0]
+
+
+def test_a_user_who_may_only_write_subscribes_with_a_warning_and_removes(secured, topics) -> None:
+    secured.allow("tocsin", topic(topics.subscriptions, AclOperation.WRITE))
+    record, warnings = b'{"filter": "a = 1"}', list[str]()
+    with tocsin.Client(settings=_settings(topics, secured.secure, **_login(secured))) as client:
+        client.subscribe("s", "a = 1", scope="t = 1")
+        assert guard_scope(client, "s", record, "--scope", warnings.append) == record
+        client.unsubscribe("s")
+    assert [bool(re.search(f"not be checked.*Read.*{topics.subscriptions}", text)) for text in warnings] == [True]
+
+
+@pytest.fixture
+def large(secured, tmp_path):
+    """Return a job whose ACLs name only the driver's ids, its tasks' rule, and a function that starts a run."""
+    with closing(Job(secured.plain, tmp_path, {1: index_of(tmp_path / "index", 1)})) as job:
+        name = job.settings.job.name
+        ids = [f"{name}-{query}" for query in ("events", "subscriptions", "alerts")]
+        rules = [prefixed(kind, name, AclOperation.ALL) for kind in (ResourceType.TOPIC, ResourceType.GROUP)]
+        rules += [(ResourceType.TRANSACTIONAL_ID, id_, ResourcePatternType.LITERAL, AclOperation.WRITE) for id_ in ids]
+        secured.allow("tocsin", rules)
+        given = _login(secured) | {"kafka.bootstrap_servers": secured.secure, "job.spool_bytes": "1000"}
+        of_tasks = prefixed(ResourceType.TRANSACTIONAL_ID, f"{name}-events:", AclOperation.WRITE)
+        yield job, of_tasks, lambda commit: job.start(commit, *map("=".join, given.items()))
+
+
+def test_acls_for_the_drivers_ids_alone_stop_neither_this_run_nor_the_next(large):
+    job, _, start = large
+    with pytest.raises(TocsinError, match="missing Write permission"):
+        start("tasks")
+    job.folder /= "next"
+    run = start("auto")
+    run.batch()
+    assert run.fallback.failure.cause == "transactional_id"
+    assert f"--transactional-id {job.settings.job.name}-events: --resource-pattern-type" in run.fallback.failure.text
+    start("driver")
+    job.assert_delivered_once()
+
+
+def test_the_job_does_not_guess_while_the_ids_that_its_tasks_have_used_are_revoked(large, secured):
+    def revoke_after(task):
+        rows = task()
+        secured.revoke("tocsin", of_tasks)
+        run.attempt = lambda task: task()
+        return rows
+
+    job, of_tasks, start = large
+    secured.allow("tocsin", [of_tasks])
+    run = start("auto")
+    run.attempt = revoke_after
+    for step in (run.batch, lambda: start("driver")):
+        with pytest.raises(TocsinError, match=r"-events:.*missing Write permission; grant it .* start it again"):
+            step()
+        job.folder /= "next"
+    secured.allow("tocsin", [of_tasks])
+    start("auto").batch()
+    job.assert_delivered_once()
+
+
+def test_only_a_denial_of_the_driver_makes_dead_letters(secured):
+    router = Router(secured.plain, "auto")
+    router.create(both={}, driver={}, neither={})
+    kinds = ResourceType.TOPIC, ResourceType.GROUP, ResourceType.TRANSACTIONAL_ID
+    shared = [prefixed(kind, f"{router.settings.job.name}-", AclOperation.ALL) for kind in kinds]
+    shared += topic(f"{router.prefix}both", AclOperation.WRITE)
+    secured.add_user("executor", PASSWORD)
+    secured.allow("executor", shared)
+    secured.allow("tocsin", [*shared, *topic(f"{router.prefix}driver", AclOperation.WRITE)])
+    router.executor = {"sasl.username": "executor"}
+    login = {name.removeprefix("kafka.client."): value for name, value in _login(secured).items()}
+    sent = [Record(b"k", b"1", (), time.time_ns() // 1_000_000)]
+    with router.start(msgspec.structs.replace(router.settings.kafka, bootstrap_servers=secured.secure, client=login)):
+        assert router.forward(["both", "neither"], sent) == {"destination.denied": 1}
+        assert router.fallback.failure is None
+        assert router.forward(["both", "driver"], sent) == {}
+    assert f"may not write to the topic {router.prefix}driver" in router.fallback.failure.text
+    assert [router.read(name) for name in ("both", "driver", "neither")] == [sent * 2, sent, []]
 
 
 def _pages(ui: str) -> Iterator[str]:

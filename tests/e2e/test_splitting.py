@@ -142,9 +142,10 @@ def test_topics_gaps_policies_dead_letters_and_a_replay(broker, spark, tmp_path,
             publisher.send(2, second, 0)
             job.resume()
             publisher.check()
-            if commit == "auto":  # too much for the driver, so that the same frame gets a second pass
-                publisher.send(2 * PIECE_SIZE, padding="x" * 90_000)
-                publisher.check()
+            if commit == "auto":
+                for _ in range(2):  # the driver spools the first, and then expects large output
+                    publisher.send(2 * PIECE_SIZE, padding="x" * 90_000)
+                    publisher.check()
             assert set(split_passes(tmp_path)) == ({"driver", "tasks"} if commit == "auto" else {commit})
             if installed_version() >= (4, 1):
                 wait_for(lambda: shuffle_files(spark) <= files, 20, "the shuffle files stay")

@@ -9,7 +9,7 @@ from tests.e2e.cluster import TWO_EXECUTORS, StandaloneCluster
 from tests.e2e.harness import PATIENCE, running_job
 from tests.e2e.oracle import assert_notifications_are_the_oracles
 from tests.support.waiting import wait_for
-from tocsin.stream.kafka.formats.match_task import JobRanking
+from tocsin.stream.tasks.match_task import JobRanking
 
 TOP = 12
 JOB = {"commit": "tasks", "shards": 2, "top": TOP, "max_events_per_batch": 600, "max_matches_at_once": 1_000}

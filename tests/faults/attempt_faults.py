@@ -21,7 +21,7 @@ HELD_SECONDS = 1.5
 
 def reader_failed(world: World) -> None:
     """Make Spark's Kafka reader fail after it has sent several Arrow batches to the worker."""
-    _repeat_until_logged(world, world.job.process.log, "rereading its micro-batch", lambda: world.burst(True))
+    repeat_until_logged(world, world.job.process.log, "rereading its micro-batch", lambda: world.burst(True))
 
 
 def task_cancelled(world: World) -> None:
@@ -51,10 +51,10 @@ def _end_attempt(world: World, number: signal.Signals) -> None:
             world.load(0.3)
         processes.send(signal.SIGCONT, job.workers())
 
-    _repeat_until_logged(world, Path(job.settings.job.log_file), driver.KILLED, provoke)
+    repeat_until_logged(world, Path(job.settings.job.log_file), driver.KILLED, provoke)
 
 
-def _repeat_until_logged(world: World, log: Path, words: str, provoke: Callable[[], None]) -> None:
+def repeat_until_logged(world: World, log: Path, words: str, provoke: Callable[[], None]) -> None:
     """Provoke a fault until a new line of the log shows that it has happened."""
     world.catch_up()  # a new job's first task only wakes the workers
     before = log.read_text().count(words)

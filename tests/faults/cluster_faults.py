@@ -44,7 +44,7 @@ class ClusterWorld(World):
     ) -> None:
         self.cluster = cluster
         # Commit markers can wait for an election; the job would match without the subscriptions behind them.
-        settings = {"subscriptions.open_transaction_seconds": 60, "shards": shards}
+        settings = {"shards": shards}
         settings |= {"standby": "true"} if standby else {}
         settings |= {"topics.require_spare_replica": "true"} if spares else {}
         faults = CLUSTER_FAULTS | DESTINATION_FAULTS | OUTAGE_FAULTS | SPARE_FAULTS

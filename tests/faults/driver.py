@@ -66,8 +66,10 @@ if __name__ == "__main__":
     from tocsin.index.segments import deletions
     from tocsin.stream.alerts import stage
     from tocsin.stream.apps.cli.main import main
+    from tocsin.stream.commit import fallback
     from tocsin.stream.state import changelog
 
+    fallback.FIRST_PAUSE_SECONDS = fallback.LONGEST_PAUSE_SECONDS = 2.0  # so that the next fault meets the tasks again
     stage.MIN_SNAPSHOT_BYTES = 50_000  # so that restarts find snapshots, and faults interrupt some
     changelog.TRANSACTION_BYTES = 50_000  # so that an import takes several transactions
     if not os.environ.get(USUAL_THRESHOLDS):

@@ -9,13 +9,15 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any
 
+import psutil
+
 from benchmarks.support import processes
 from tests.e2e.harness import PATIENCE, JobUnderTest
 from tests.faults import driver
-from tests.faults.attempt_faults import ATTEMPT_FAULTS
+from tests.faults.attempt_faults import ATTEMPT_FAULTS, repeat_until_logged
 from tests.faults.disk import SmallDisk
 from tests.faults.proxy import HOST, Proxy
-from tests.faults.world import Unexplained, World, forked_workers, is_daemon
+from tests.faults.world import CUT_OFF, Unexplained, World, forked_workers, is_daemon
 from tests.support.stream.brokers import Broker
 from tocsin.schemas.errors import TocsinError
 from tocsin.stream.commit import failpoints
@@ -163,6 +165,25 @@ def task_asleep(world: World) -> None:
     processes.send(signal.SIGCONT, world.job.workers())
 
 
+def executors_cut_off(world: ProxiedWorld) -> None:
+    """Take Kafka away from the Python workers alone, one of them inside its commit, and give it back."""
+    job = world.job
+    others = [psutil.Process(job.process.pid), *(one for one in job.members() if "java" in one.name())]
+
+    def is_of_worker(port: int) -> bool:
+        return not any(one.laddr.port == port for process in others for one in process.net_connections("tcp"))
+
+    world.reach(world.random.choice(failpoints.TASK_PLACES), signal.SIGSTOP)
+    world.proxy.refuses = is_of_worker
+    try:
+        world.proxy.reset()
+        processes.send(signal.SIGCONT, job.workers())
+        repeat_until_logged(world, job.process.log, "the tasks cannot write", lambda: world.burst(False))
+    finally:
+        world.proxy.refuses = lambda port: False
+    repeat_until_logged(world, job.process.log, "the tasks write to Kafka again", lambda: world.burst(False))
+
+
 def disk_full(world: ProxiedWorld) -> None:
     """Fill the disk of the index and the checkpoint for a few seconds."""
     world.disk.fill()
@@ -203,6 +224,7 @@ FAULTS: dict[str, Callable[[ProxiedWorld], None]] = {
     "driver asleep": driver_asleep,
     "task killed": task_killed,
     "task asleep": task_asleep,
+    CUT_OFF: executors_cut_off,
     **ATTEMPT_FAULTS,
     DISK: disk_full,
     "network delayed": network_delayed,

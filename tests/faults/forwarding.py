@@ -17,9 +17,9 @@ from tocsin.schemas.codecs.json_codec import decode_subscription
 from tocsin.schemas.semantics.reference.routing import Router
 from tocsin.stream.apps.client.reading.dead_letters import decode_dead_letter
 from tocsin.stream.kafka.committed import CommittedReader
-from tocsin.stream.kafka.formats.decoding import Decoding
-from tocsin.stream.kafka.formats.reference_decoding import decode_record
 from tocsin.stream.kafka.partitioners import partition_of
+from tocsin.stream.records.decoding import Decoding
+from tocsin.stream.records.reference_decoding import decode_record
 
 NUMBER, IDS = "number", "ids"
 TENANTS = {"a": 3, "b": 5}

@@ -29,6 +29,8 @@ class Proxy:
         Seconds by which each chunk is delayed, in each direction.
     loses
         Whether all traffic is dropped. That corrupts the open connections, so call `reset` afterwards.
+    refuses
+        Returns whether to refuse a new connection, given the client's port.
     """
 
     def __init__(self, address: tuple[str, int] = (HOST, 0)) -> None:
@@ -37,6 +39,7 @@ class Proxy:
         self.target = 0
         self.delay = 0.0
         self.loses = False
+        self.refuses = lambda port: False
         self._loop = asyncio.new_event_loop()
         self._writers: set[asyncio.StreamWriter] = set()
         self._thread = threading.Thread(target=self._run, daemon=True)
@@ -77,6 +80,8 @@ class Proxy:
         writers = [writer]
         self._writers.add(writer)
         try:
+            if await asyncio.to_thread(self.refuses, writer.get_extra_info("peername")[1]):
+                return
             with contextlib.suppress(OSError, asyncio.CancelledError):  # Python 3.11 logs a cancelled handler
                 inner_reader, inner_writer = await asyncio.open_connection(HOST, self.target)
                 writers.append(inner_writer)

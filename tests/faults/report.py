@@ -169,7 +169,7 @@ class Report:
     def markdown(
         self,
         seed: int,
-        commit: str = "driver",
+        commit: str = "auto",
         shards: int = 1,
         policies: bool = False,
         pause: float = 0.0,
@@ -180,7 +180,7 @@ class Report:
         """Return the table as a Markdown page, with the command that reproduces it."""
         parts = "" if self.runs == 1 else f", in {self.runs} runs with `--resume`"
         options = {"brokers": self.brokers, "commit": commit, "shards": shards}
-        given = [f"--{name} {value}" for name, value in options.items() if value not in (1, "driver")]
+        given = [f"--{name} {value}" for name, value in options.items() if value not in (1, "auto")]
         given += ["--policies"] * policies + ["--standby"] * standby + ["--forward"] * forward + ["--spares"] * spares
         given += [f"--pause {pause:g}"] * bool(pause)
         arguments = " ".join([*given, f"--seed {seed}"])

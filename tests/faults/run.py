@@ -197,7 +197,7 @@ def started_world(
     folder: Path,
     seed: int,
     brokers: int,
-    commit: str = "driver",
+    commit: str = "auto",
     shards: int = 1,
     standby: bool = False,
     forward: bool = False,
@@ -236,7 +236,7 @@ def run(
     minutes: float = math.inf,
     on_progress: Callable[[Report], None] = lambda report: None,
     before: Report | None = None,
-    commit: str = "driver",
+    commit: str = "auto",
     shards: int = 1,
     policies: bool = False,
     pause: float = 0.0,
@@ -265,7 +265,7 @@ def main() -> int:
     cli.add_argument("--faults", type=count, default=50, help="number of faults (50)")
     cli.add_argument("--seed", type=count_or_none, default=1, help="seed for fault order, pauses and load (1)")
     cli.add_argument("--brokers", type=int, choices=KINDS, default=1, help="number of brokers (1)")
-    cli.add_argument("--commit", choices=COMMITS, default="driver", help="who commits the notifications (driver)")
+    cli.add_argument("--commit", choices=COMMITS, default="auto", help="who commits the notifications (auto)")
     cli.add_argument("--shards", type=count, default=1, help="number of shards of the index (1)")
     cli.add_argument("--policies", action="store_true", help="add subscriptions with alert policies")
     cli.add_argument("--standby", action="store_true", help="run a standby too; on one broker, inject takeovers")

@@ -6,7 +6,7 @@ from tests.faults.attempt_faults import ATTEMPT_FAULTS
 from tests.faults.faults import DISK, FAULTS
 from tests.faults.run import run
 from tests.faults.takeover_faults import TAKEOVER_FAULTS
-from tests.faults.world import TASK_FAULTS
+from tests.faults.world import CUT_OFF, TASK_FAULTS
 
 RESTARTS = {"driver killed", "power cut", "failpoint", "driver asleep", DISK}
 """The faults that cost a start of Spark."""
@@ -28,6 +28,11 @@ def test_a_committing_driver_survives_faults_of_the_workers_the_broker_and_the_d
 
 def test_committing_tasks_survive_faults_of_their_attempts(tmp_path):
     assert_survives({*TASK_FAULTS, *ATTEMPT_FAULTS}, tmp_path, "tasks")
+
+
+@pytest.mark.exhaustive
+def test_the_driver_takes_over_from_executors_that_are_cut_off(tmp_path):
+    assert_survives({CUT_OFF, *TASK_FAULTS}, tmp_path, "auto")
 
 
 @pytest.mark.exhaustive

@@ -20,9 +20,15 @@ from tests.support.stream.ratification import ratification_of
 
 ARMED_SECONDS = 10.0
 
+DRIVER = {"commit": "driver"}
 TASKS = {"commit": "tasks", "max_matches_at_once": 200}
-AUTO = {"commit": "auto", "spool_bytes": 20_000}
-COMMITS = {"driver": [{}], "tasks": [TASKS], "auto": [AUTO], "alternating": [TASKS, {}, AUTO, TASKS, AUTO, {}]}
+AUTO = {"spool_bytes": 20_000}
+COMMITS = {
+    "auto": [AUTO],
+    "driver": [DRIVER],
+    "tasks": [TASKS],
+    "alternating": [TASKS, DRIVER, AUTO, TASKS, AUTO, DRIVER],
+}
 """The settings of successive jobs. The low limits split a task's output, and make "auto" use both ways to commit."""
 
 BATCHES = {"max_events_per_batch": 200, "spark.spark.sql.execution.arrow.maxRecordsPerBatch": 16}
@@ -30,6 +36,8 @@ BATCHES = {"max_events_per_batch": 200, "spark.spark.sql.execution.arrow.maxReco
 
 TASK_FAULTS = ("task killed", "task asleep")
 """The faults that need tasks that commit."""
+
+CUT_OFF = "executors cut off"
 
 
 class Unexplained(AssertionError):
@@ -82,7 +90,7 @@ class World:
         seed: int,
         faults: Mapping[str, Callable[..., None]],
         settings: dict[str, Any],
-        commit: str = "driver",
+        commit: str = "auto",
         forwards: bool = False,
     ) -> None:
         self.forwards = forwards
@@ -90,6 +98,8 @@ class World:
         self.servers = servers
         self.faults = faults
         self.unavailable = dict.fromkeys(TASK_FAULTS if commit == "driver" else (), "the tasks do not commit")
+        if commit != "auto":
+            self.unavailable[CUT_OFF] = 'only job.commit = "auto" has a fallback'
         self.random = random.Random(seed)
         self.load: Callable[[float], None] = time.sleep
         self.burst: Callable[[bool], None] = lambda unreadable: None
@@ -129,6 +139,8 @@ class World:
     def reach(self, place: str, number: signal.Signals) -> None:
         """Generate load until a process of the job gets the signal at a failpoint, for at most `ARMED_SECONDS`."""
         self.job.arm(place, number)
+        if place.startswith("task.") and self.job.settings.job.commit == "auto":
+            self.burst(False)  # the driver commits the ordinary load
         self.load_while(lambda: self.job.armed, ARMED_SECONDS)
         self.job.disarm()
 

@@ -3,7 +3,7 @@
 import base64
 
 from google.protobuf.descriptor import FieldDescriptor as Field
-from google.protobuf.descriptor_pb2 import EDITION_2023, FeatureSet, FileDescriptorProto
+from google.protobuf.descriptor_pb2 import EDITION_2023, FeatureSet, FileDescriptorProto, FileDescriptorSet
 
 from tests.fuzz.draw_avro import avro_long, draw_digits, draw_float, draw_integer, draw_text, varint
 from tocsin.schemas.codecs.protobuf.event_decoder import _message_classes
@@ -14,7 +14,7 @@ IMPORTS = (
     "confluent/type/decimal.proto",
 )
 STANDARD = (
-    *(f".google.protobuf.{name}" for name in ("Timestamp", "Duration", "Any", "Empty", "Struct", "Value")),
+    *(f".google.protobuf.{name}" for name in ("Timestamp", "Duration", "Any", "Empty", "Struct", "Value", "ListValue")),
     *(f".google.protobuf.{name}Value" for name in ("UInt64", "Int32", "String", "Bytes", "Float", "Double", "Bool")),
     ".confluent.type.Decimal",
     ".p.VariableScaleDecimal",
@@ -50,6 +50,7 @@ class ProtobufFile:
         if self._syntax != "proto3":
             first.extension_range.add(start=EXTENSIONS.start, end=EXTENSIONS.stop)
             file.extension.add(name="more", extendee=".p.A", number=100, label=OPTIONAL, type=11, type_name=".p.B")
+        self.descriptor_set = FileDescriptorSet(file=[file]).SerializeToString()
         self.text = base64.b64encode(file.SerializeToString()).decode()
         self._classes = _message_classes(self.text, {})
 
@@ -81,7 +82,8 @@ class ProtobufFile:
         if rng.random() < 0.35:
             return {"type": Field.TYPE_MESSAGE, "type_name": rng.choice(rng.choice((STANDARD, tuple(OWN.values()))))}
         type_ = rng.choice(SCALARS)
-        return {"type": type_, "type_name": ".p.E"} if type_ == Field.TYPE_ENUM else {"type": type_}
+        enum = rng.choice((".p.E", ".p.E", ".google.protobuf.NullValue"))
+        return {"type": type_, "type_name": enum} if type_ == Field.TYPE_ENUM else {"type": type_}
 
     def draw(self):
         """Return the indexes of a message, and a record of it, which is usually valid."""
@@ -90,9 +92,13 @@ class ProtobufFile:
         framing = b"\0" if is_short else b"".join(map(avro_long, (len(indexes), *indexes)))
         return framing, self._message(self._classes[indexes].DESCRIPTOR, 0)
 
+    def draw_bare(self):
+        """Return a record of ``p.A``, or sometimes of another message."""
+        return self._message(self._classes[(0,) if self._rng.random() < 0.8 else (1,)].DESCRIPTOR, 0)
+
     def _message(self, descriptor, depth):
         rng, parts, has_choice = self._rng, [], False
-        for field in descriptor.fields if depth < 4 else ():
+        for field in descriptor.fields if depth < (7 if descriptor.full_name.startswith("google.") else 4) else ():
             if rng.random() < 0.3 or (field.containing_oneof and has_choice and rng.random() < 0.99):
                 continue
             has_choice |= field.containing_oneof is not None
@@ -130,7 +136,7 @@ class ProtobufFile:
             case Field.TYPE_FIXED32 | Field.TYPE_SFIXED32:
                 return 5, draw_integer(rng, 32).to_bytes(4, "little", signed=True)
             case Field.TYPE_ENUM if rng.random() < 0.97:
-                return 0, varint(rng.choice((0, 7, -1)))
+                return 0, varint(rng.choice(field.enum_type.values).number)
         if field.name in ("scale", "nanos") and rng.random() < 0.9:
             return 0, varint(rng.randrange(12 if field.name == "scale" else 10**9))
         return 0, varint(draw_integer(rng, 64))

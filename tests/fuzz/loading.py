@@ -37,6 +37,7 @@ from tocsin.schemas.functions.texts import analyser, set_analyser
 from tocsin.schemas.limits import Limits
 from tocsin.schemas.records import Subscription
 from tocsin.schemas.semantics.lint.analysis import lint_subscription
+from tocsin.schemas.validation.rejections import Rejection
 from tocsin.schemas.values import SCORE_SCALE
 
 FAMILIES, ROWS, EVENTS = 5, 24, 40
@@ -51,7 +52,7 @@ def decode_fully(id_: str, record: bytes, limits: Limits) -> Outcome:
     found: list[str] = []
     with patch.object(FilterCache, "parse", return_value=None):
         try:
-            return lint_subscription(id_, record, limits, found.append), found
+            return lint_subscription(id_, record, limits, found.append, may_be_stored=True), found
         except ValidationError as error:
             return error, found
 
@@ -88,10 +89,12 @@ def check_matcher(draw: Families, records: dict[str, bytes], limits: Limits, cou
     for id_, record in records.items():
         with suppress(ValueError):
             bodies[id_] = json.loads(record)
-    outcomes = {id_: decode_fully(id_, msgspec.json.encode(body), limits)[0] for id_, body in bodies.items()}
-    valid = {
-        id_: one for id_, one in outcomes.items() if isinstance(one, Subscription) and "inf" not in repr(bodies[id_])
-    }
+    valid = {}
+    for id_, body in bodies.items():
+        outcome, messages = decode_fully(id_, msgspec.json.encode(body), limits)
+        is_rejected = isinstance(outcome, ValidationError) or any(isinstance(one, Rejection) for one in messages)
+        if not is_rejected and "inf" not in repr(body):
+            valid[id_] = outcome
     for chosen in (bodies, {id_: bodies[id_] for id_ in valid}):
         matcher = Matcher(limits=limits)
         found = observe(partial(matcher.add_many, chosen))

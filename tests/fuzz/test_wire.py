@@ -5,7 +5,7 @@ import pytest
 from tests.fuzz import wire
 from tests.fuzz.trial import Counts
 from tocsin.index.api import conversion
-from tocsin.stream.kafka.formats.record_headers import BatchHeaders
+from tocsin.stream.records.record_headers import BatchHeaders
 
 SMALL = 8
 """A seed whose subscriptions read headers."""

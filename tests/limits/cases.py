@@ -205,6 +205,7 @@ FUNCTIONS = {
     "stem": function("stem({}, 'english')", text, "contains '11'"),
     "substring": function("substring({}, 2)", text, "contains '11'"),
     "length": function("length({})", text, "> 31"),
+    "number_text": function("number_text({})", number, "starts with '1'"),
     "to_number": function("to_number({})", lambda rng: str(number(rng)), "> 30000"),
 }
 

@@ -34,7 +34,7 @@ def main():
     rules = [draw_rule(options.seed + number, str(number)) for number in range(options.rules)]
     events = [draw_event(options.seed + number) for number in range(options.events)]
     expected = ask_rsigma(rules, events)
-    records = tocsin.from_sigma("\n---\n".join(map(json.dumps, rules)))
+    records = tocsin.from_sigma("\n---\n".join(map(json.dumps, rules)), all_events=True)
     matcher = tocsin.Matcher()
     matcher.add_many(records)
     found = [{int(match.id) for match in matches} for matches in matcher.match_many(events)]

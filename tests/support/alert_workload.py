@@ -53,6 +53,10 @@ def random_policy(rng, attributes=("k", "j")):
 
 def vary_policy(rng, policy):
     """Choose anew the options that can be edited without losing the state."""
+    if policy.keys().isdisjoint(("count", "sum", "silence")):
+        is_capped = rng.random() < 0.4
+        cap = {"at_most": rng.choice([1, 2, 6]), "within": rng.choice(["1m", "10m"])}
+        policy = policy | (cap if is_capped else dict.fromkeys(cap))
     if "on_change" in policy:
         filters = ["x = 0", "x < 3", "tenant = 'a' and x <= 1", *[None] * 3 * bool(policy["per"])]
         return policy | {"until": rng.choice(filters), "repeat": rng.choice([None, None, "2m"])}
@@ -62,9 +66,14 @@ def vary_policy(rng, policy):
     return policy
 
 
+def uncapped(policy):
+    """Return a policy whose keys are independent of each other."""
+    return policy | {"at_most": None, "within": None} if policy.get("at_most") else policy
+
+
 def random_filter(rng):
     simple = ["x > 0", "x = 3 ^2", "x in (0 ^0.5, 2)", "x exists", "not x = 1"]
-    return rng.choice([*simple, "x > 0 and k = 'a'", "tenant = 'a' and x > 1"])
+    return rng.choice([*simple, "x > 0 and k = 'a'", "tenant = 'a' and x > 1", "x > 1 or o.y = 1"])
 
 
 def random_scope(rng):
@@ -74,11 +83,9 @@ def random_scope(rng):
 def random_event(rng):
     """Return an event of one of two tenants. A quarter are of another kind, without the attribute x."""
     fields = {"k": rng.choice(VALUES), "j": rng.choice(["a", "b", None]), "tenant": rng.choice("aab")}
-    return fields | {
-        "v": rng.choice(VALUES),
-        "n": rng.choice(AMOUNTS),
-        "x": rng.choice([*range(4), *range(3), None, None]),
-    }
+    fields |= {"v": rng.choice(VALUES), "n": rng.choice(AMOUNTS)}
+    fields |= rng.choice([{}, {"o": {"y": 0}}, {"o": {"y": None}}, {"o.y": []}, {"o": None}])
+    return fields | ({} if rng.random() < 0.25 else {"x": rng.choice([*range(4), *range(3), rng.choice([None, []])])})
 
 
 def by_key(alerts):

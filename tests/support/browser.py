@@ -8,7 +8,9 @@ from collections.abc import Iterator
 from contextlib import closing, contextmanager
 
 import pytest
-from playwright.sync_api import Browser, sync_playwright
+from playwright.sync_api import Browser, Page, sync_playwright
+
+from tests.support.stream.served import TOKEN
 
 NAMES = ("chromium", "chromium-browser", "google-chrome")
 EXECUTABLE = os.environ.get("TOCSIN_TEST_BROWSER") or next(filter(None, map(shutil.which, NAMES)), None)
@@ -37,3 +39,10 @@ def chromium() -> Iterator[Browser]:
         closing(driver.chromium.launch(executable_path=EXECUTABLE, args=FLAGS)) as browser,
     ):
         yield browser
+
+
+def signed_in_page(browser: Browser) -> Page:
+    """Return a page that has the token of the tests' servers."""
+    page = browser.new_page()
+    page.add_init_script(f"if (location.protocol === 'http:') sessionStorage.setItem('tocsin-token', '{TOKEN}')")
+    return page

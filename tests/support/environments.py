@@ -8,7 +8,6 @@ import sys
 from pathlib import Path
 
 from benchmarks.support.releases import ROOT
-from deploy.install import read_pip_settings, to_uv_environment
 from tests.support.java import java_variables
 
 
@@ -24,10 +23,10 @@ class Environment:
         subprocess.run([python, "-m", "venv", "--clear", self.folder], check=True)
 
     def install(self, *arguments: str | Path) -> None:
-        """Run ``uv pip install``. Its cache builds each PySpark only once."""
+        """Run ``uv pip install``. Its cache builds each PySpark only once. It reads uv's settings, not pip's."""
         build_settings = self.folder / "build.cfg"
         build_settings.write_text("[bdist_wheel]\ncompression = stored\n")  # or PySpark's jars would take minutes
-        variables = to_uv_environment(read_pip_settings(), os.environ | {"DIST_EXTRA_CONFIG": str(build_settings)})
+        variables = os.environ | {"DIST_EXTRA_CONFIG": str(build_settings)}
         command = [sys.executable, "-m", "uv", "pip", "install", "--python", self.python, *arguments]
         subprocess.run(command, cwd=ROOT, env=variables, check=True)
 

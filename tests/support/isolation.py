@@ -16,7 +16,16 @@ from pathlib import Path
 import pytest
 
 from tocsin.stream.base.config import job_log, secrets
+from tocsin.stream.base.config.settings import tables
+from tocsin.stream.base.config.settings_sources import from_environment
 from tocsin.stream.kafka import logins, token_callback
+
+
+def pytest_configure():
+    """Forget the developer's settings, which could lead a test or its child processes to a real job."""
+    for name in list(os.environ):
+        if name in ("TOCSIN_CONFIG", "TOCSIN_TOKEN") or any(from_environment({name: ""}, tables(), ())):
+            del os.environ[name]
 
 
 @pytest.fixture(autouse=True, scope="module")

@@ -74,6 +74,7 @@ FUNCTION_EXAMPLES = {
     "from_epoch_seconds": ("from_epoch_seconds(x) > time '2026-01-01'", NOW // 10**6, 0),
     "from_epoch_millis": ("from_epoch_millis(x) > time '2026-01-01'", NOW // 10**3, NOW // 10**6),
     "to_number": ("to_number(x) = 3", "3.0", "three"),
+    "number_text": ("number_text(x) starts with '5'", 503, 200),
     "count": ("count(x) = 2", [1, 1], [1]),
     "fields": ("x.* = 1", {"u": {"v": 1}}, 1),
 }

@@ -40,7 +40,7 @@ BEYOND_CORE = (
 
 FOLDER = ROOT / "build" / "ranges"
 
-EXTRAS = ("demo", "feeds", "protobuf", "serve", "sigma-windows", "stem")
+EXTRAS = ("demo", "protobuf", "serve", "sigma-windows", "stem")
 TOOLS = ("hypothesis", "polars", "psutil", "pytest", "pytest-xdist", "setuptools", "trustme")
 
 RAISED_FLOORS = {"pyyaml>=6.0.2": "pyyaml>=6.0.3"}
@@ -96,7 +96,7 @@ def passes_tests(end: str, options: list[str]) -> bool:
     environment.install("--upgrade", "--editable", f".[{','.join(EXTRAS)}]", *TOOLS, *pins)
     shutil.rmtree(index, ignore_errors=True)
     return (
-        environment.succeeds("-m", "tocsin.stream.apps.cli.main", "compile")
+        environment.succeeds("-m", "tocsin", "compile")
         and environment.succeeds("-m", "tests.version_ranges.exchange", index)
         and environment.succeeds(
             "-m", "pytest", "--tier", "core", "--examples", "20", *choose_paths(end, options), *options

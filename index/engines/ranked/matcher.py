@@ -25,7 +25,7 @@ from tocsin.index.primitives.jit.annotations import Int, Int32s, Int64s, UInt32s
 from tocsin.index.primitives.jit.kernel import bundle, kernel
 from tocsin.index.primitives.jit.locks import synchronized
 from tocsin.index.primitives.jit.prepared import prepared
-from tocsin.schemas.functions.instants import parse_instant
+from tocsin.schemas.functions.instants import parse_event_time
 
 _BUFFERED_MATCHES = 2**16
 """The output buffer holds this many matches in addition to the most that one event can have."""
@@ -132,7 +132,7 @@ class RankedMatcher:
             moments = [math.nan] * len(term_key)
             for term in np.flatnonzero(axis[block.term_attribute] >= 0).tolist():
                 value = block.values[term]
-                if isinstance(value, str) and (moment := parse_instant(value)) is not None:
+                if isinstance(value, str) and (moment := parse_event_time(value)) is not None:
                     moments[term] = moment
             times = NumberPairs.of(moments)
             locate(self._endpoints, axis, block.term_attribute, times.double, times.remainder, term_key)

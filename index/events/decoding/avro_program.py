@@ -27,6 +27,25 @@ UNSET_TYPE = "tocsin-unset"
 KIND, FIRST, COUNT, CONVERTER, FULL_NAME = range(5)
 """The columns of `AvroProgram.types`."""
 
+OTHER, UNSIGNED, SHORTEST, BASE64, UUID, DECIMAL, BIG_DECIMAL, SECONDS_AND_NANOS = range(8)
+DATE, TIME_OF_DAY, TIMESTAMP, LOCAL_TIMESTAMP = range(8, 12)
+"""The forms of logical types, by which most values are converted without a call of Python. A float is `SHORTEST`."""
+
+FORM, DETAIL = range(2)
+"""The columns of `AvroProgram.forms`. The detail is a decimal's scale, or the nanoseconds in a time's unit."""
+
+_FORMS = {
+    "unsigned": (UNSIGNED, 0),
+    "date": (DATE, 0),
+    "time-millis": (TIME_OF_DAY, 10**6),
+    "time-micros": (TIME_OF_DAY, 10**3),
+    "timestamp-millis": (TIMESTAMP, 10**6),
+    "timestamp-micros": (TIMESTAMP, 10**3),
+    "timestamp-nanos": (TIMESTAMP, 1),
+    "seconds-and-nanos": (SECONDS_AND_NANOS, 0),
+    "big-decimal": (BIG_DECIMAL, 0),
+}
+
 _KINDS = {
     "null": NULL,
     UNSET_TYPE: UNSET,
@@ -46,7 +65,7 @@ _KINDS = {
 
 _UNDERLYING: dict[int, Callable[[bytes], Any]] = {
     LONG: lambda raw: int.from_bytes(raw, "little", signed=True),
-    FLOAT: lambda raw: struct.unpack("<f", raw)[0],
+    FLOAT: lambda raw: struct.unpack_from("<f", raw)[0],
     DOUBLE: lambda raw: struct.unpack("<d", raw)[0],
     STRING: bytes.decode,
     BYTES: bytes,
@@ -69,6 +88,22 @@ class Converter:
         value = self.convert(self.underlying(raw), self.schema, None)
         return value[0] if type(value) is DecimalRecord else value
 
+    def choose_form(self) -> tuple[int, int]:
+        """Return the row of `AvroProgram.forms`."""
+        kind, name = self.schema["type"], self.schema["logicalType"]
+        logical = name.removeprefix("tocsin-").removeprefix("exact-")
+        if logical == "decimal" and 0 <= self.schema["scale"] < 2**31:
+            return DECIMAL, self.schema["scale"]
+        if kind in ("float", "string"):
+            return SHORTEST if kind == "float" else UUID, 0
+        if kind != "double" and name == "tocsin-exact-":
+            return BASE64, 0
+        form, detail = _FORMS.get(logical, (OTHER, 0))
+        if form == TIMESTAMP:  # only the reference says whether a time has a zone, and whether it is one value
+            epoch = self(bytes(8))
+            form = OTHER if not isinstance(epoch, str) else TIMESTAMP if epoch.endswith("Z") else LOCAL_TIMESTAMP
+        return form, detail
+
 
 @bundle
 class AvroProgram(NamedTuple):
@@ -84,12 +119,15 @@ class AvroProgram(NamedTuple):
         int64 [children].
     text, offsets
         The name of field or symbol ``i`` is ``text[offsets[i]:offsets[i + 1]]``.
+    forms
+        int64 [converters, 2].
     """
 
     types: Int64s
     child_type: Int64s
     text: UInt8s
     offsets: Int64s
+    forms: Int64s
 
     def equals(self, other: AvroProgram) -> bool:
         """Return whether two programs read the same fields in the same way."""
@@ -125,6 +163,8 @@ def compile_schema(
                 converters.append(Converter(found, _UNDERLYING[kind], convert))
         elif kind in (FLOAT, BYTES, FIXED):
             kind = UNSUPPORTED  # the schema was parsed without conversions
+        if kind == FIXED and type(found["size"]) is not int:
+            kind = UNSUPPORTED  # fastavro parses any size, and fails when it reads a value
         children = _children(kind, found)
         name = -1
         if adds_types and (not types if kind == UNION else "name" in found):
@@ -140,7 +180,8 @@ def compile_schema(
             texts.append(text.encode())
     rows = ByteRows.of([*texts, bytes(PADDING)])
     tables = np.array(types, np.int64), np.array(child_types, np.int64), rows.data, rows.offsets.astype(np.int64)
-    return AvroProgram(*tables), converters
+    forms = np.array([converter.choose_form() for converter in converters], np.int64).reshape(-1, 2)
+    return AvroProgram(*tables, forms), converters
 
 
 def _children(kind: int, schema: Any) -> list[tuple[str, Any]]:

@@ -34,6 +34,8 @@ from tocsin.index.events.decoding.avro_readers import (
     read_long,
     read_text,
 )
+from tocsin.index.events.decoding.json_values import MAX_VALUE_BYTES
+from tocsin.index.events.decoding.logical_types import convert_floats, convert_key
 from tocsin.index.events.decoding.scan_state import (
     DOT,
     IRREGULAR,
@@ -62,6 +64,7 @@ from tocsin.index.events.decoding.scan_state import (
     write_double,
     write_integer,
 )
+from tocsin.index.events.decoding.value_counts import count_value
 from tocsin.index.events.encoding import RAW, SHARED_WEIGHT, TEXT, VALUE, VALUE_WEIGHT
 from tocsin.index.events.name_table import ABSENT, FULL, find_name
 from tocsin.index.primitives.columns.byte_access import copy_bytes, load_bytes, store_word, word_of
@@ -74,18 +77,27 @@ from tocsin.schemas.values import WEIGHT_LIMIT
 _STEPS_PER_BYTE, _FREE_STEPS = 8, 1024
 """Bound the work on a record: a null or an empty record takes no bytes, so an array can claim any number of them."""
 
+_LARGEST = float(np.finfo(np.float64).max)
 _TYPE_WORD, _TYPE_BYTES = word_of(record_types.TYPE.encode()), len(record_types.TYPE)
 _TYPED_WORD, _TYPED_BYTES = word_of(record_types.TYPED.encode()), len(record_types.TYPED)
 
 
-@kernel
 def scan_avro(
-    program: AvroProgram, is_generic: Bool, scan: Scan, data: UInt8s, offsets: Int64s, rows: Int64s, prefix_bytes: Int
+    program: AvroProgram, is_generic: bool, scan: Scan, data: UInt8s, offsets: Int64s, rows: Int64s, prefix_bytes: int
 ) -> Bool:
     """Scan the given rows of a column, each from after its prefix. Return False if a buffer of ``scan`` is too small.
 
     With ``is_generic``, the schema is ``event.avsc``: the attributes are its first field, then come weights and top.
     """
+    if has_fitted := _scan_avro_records(program, is_generic, scan, data, offsets, rows, prefix_bytes):
+        convert_floats(program, scan)
+    return has_fitted
+
+
+@kernel
+def _scan_avro_records(
+    program: AvroProgram, is_generic: Bool, scan: Scan, data: UInt8s, offsets: Int64s, rows: Int64s, prefix_bytes: Int
+) -> Bool:
     if not begin_scan(scan, offsets, rows):
         return False
     root = program.child_type[0] if is_generic else 0
@@ -134,6 +146,8 @@ def _read_fields(program: AvroProgram, scan: Scan, type_: Int, size: Int) -> Int
             frames[depth, LEFT] = types[type_, COUNT] if kind == RECORD else 0
             if types[type_, CONVERTER] >= 0 and depth > 1:
                 values += 2
+                if not count_value(scan, values, 2, length, -at, at, at):  # its position makes it a new value
+                    return IRREGULAR
                 status = 0 if name == ABSENT else _add_decimal(scan, at, size, name, types[type_, CONVERTER], depth)
                 if status < 0:
                     return status
@@ -141,14 +155,21 @@ def _read_fields(program: AvroProgram, scan: Scan, type_: Int, size: Int) -> Int
             return IRREGULAR
         elif kind == NULL:
             add_node(scan, name, nodes.NULL)
+        elif kind == DOUBLE and at + 8 <= size and np.isnan(read_double(text, at, size)[1]):
+            add_node(scan, name, nodes.NULL)
+            at += 8
         elif kind != UNSET:
-            converter = types[type_, CONVERTER]
+            converter, start = types[type_, CONVERTER], at
             at, to = _read_scalar(program, scan, at, size, type_)
             if at < 0:
                 return at
-            values += 1 if converter < 0 else 2  # a converter may return two values
+            added = 1 if converter < 0 else 2  # a converter may return two values
+            values += added
+            if not count_value(scan, values, added, length, type_, start, at):
+                return IRREGULAR
             if name != ABSENT:
-                add_entry(scan, name, VALUE if converter < 0 else RAW + converter, 1.0, to)
+                role, to = (VALUE, to) if converter < 0 else convert_key(program, scan, converter, at, to)
+                add_entry(scan, name, role, 1.0, to)
         if has_type and name != ABSENT:
             status = _add_type(program, scan, type_, length, depth)
             if status < 0:
@@ -164,7 +185,7 @@ def _read_fields(program: AvroProgram, scan: Scan, type_: Int, size: Int) -> Int
                 add_node(scan, frames[depth, NAME], nodes.END)
             depth -= 1
         if left == 0 or at < 0:
-            return at if values <= scan.max_values else IRREGULAR
+            return at
         frames[depth, LEFT] = left - 1
         child = types[parent, FIRST] + (types[parent, COUNT] - left if kind == RECORD else 0)
         type_, name, length = program.child_type[child], frames[depth, NAME], frames[depth, LENGTH]
@@ -260,7 +281,7 @@ def _read_scalar(program: AvroProgram, scan: Scan, at: Int, size: Int, type_: In
     """
     text, keys, to = scan.text, scan.keys, key_start(scan)
     kind, count, is_raw = program.types[type_, KIND], program.types[type_, COUNT], program.types[type_, CONVERTER] >= 0
-    if not has_room(scan, 1, size):
+    if not has_room(scan, 1, size + MAX_VALUE_BYTES):
         return FULL, to
     if kind == LONG:
         at, number = read_long(text, at, size)
@@ -270,7 +291,7 @@ def _read_scalar(program: AvroProgram, scan: Scan, at: Int, size: Int, type_: In
         return at, to + 8
     if kind == DOUBLE:
         at, double = read_double(text, at, size)
-        return at, write_double(keys, to, double)
+        return at if double == double else IRREGULAR, write_double(keys, to, max(-_LARGEST, min(double, _LARGEST)))
     if kind == BOOLEAN:
         return at + 1 if at < size and text[at] <= 1 else IRREGULAR, write_boolean(keys, to, text[at] == 1)
     if kind == ENUM:

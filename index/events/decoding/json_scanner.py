@@ -51,6 +51,7 @@ from tocsin.index.events.decoding.scan_state import (
     write_double,
     write_integer,
 )
+from tocsin.index.events.decoding.value_counts import count_value
 from tocsin.index.events.encoding import RAW, SHARED_WEIGHT, TEXT, VALUE, VALUE_WEIGHT
 from tocsin.index.events.name_table import ABSENT, FULL
 from tocsin.index.primitives.columns.byte_access import copy_bytes, load_bytes, load_word, word_of
@@ -135,12 +136,14 @@ def _scan_record(scan: Scan, record: Int, size: Int) -> Int:
             frames[depth, SERIAL] = next_serial(scan) if text[at] == _BEGIN_OBJECT else 0
             at += 1
         else:
+            start = at
             at, is_widened = _read_scalar(scan, at, name)
-            if at < 0:
+            added = 2 if is_widened else 1
+            values += added
+            if at < 0 or not count_value(scan, values, added, length, 0, start, at):
                 return IRREGULAR
-            values += 1
             if is_widened:
-                values, status = values + 1, WIDENED
+                status = WIDENED
         while True:  # until ``at`` is at the next value
             at, serial = skip_space(text, at), frames[depth, SERIAL]
             if text[at] == (_END_OBJECT if serial else _END_ARRAY):
@@ -150,7 +153,7 @@ def _scan_record(scan: Scan, record: Int, size: Int) -> Int:
                 if depth == 0:
                     if has_weights and _may_nest_weights(scan, first):
                         return IRREGULAR
-                    return status if skip_space(text, at) == size and values <= scan.max_values else IRREGULAR
+                    return status if skip_space(text, at) == size else IRREGULAR
                 continue
             if not is_first:
                 if text[at] != _COMMA:

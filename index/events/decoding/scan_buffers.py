@@ -10,6 +10,7 @@ import numpy as np
 
 from tocsin.index.events.decoding.json_scanner import KEY_BYTES_PER_BYTE
 from tocsin.index.events.decoding.scan_state import FRAME, Scan
+from tocsin.index.events.decoding.value_counts import BUCKETS, TALLY_COLUMNS
 from tocsin.index.events.encoding import EntryArrays
 from tocsin.index.events.event_block import TIME_ATTRIBUTE
 from tocsin.index.events.name_table import seeded_table
@@ -114,6 +115,7 @@ class ScanBuffers:
             names=table,
             seen=np.zeros(names, np.int64),
             weighted=np.zeros(names, np.int64),
+            tally=np.zeros((BUCKETS, len(TALLY_COLUMNS)), np.int64),
             counters=np.zeros(3, np.int64),
             record=np.empty(entries, np.int32),
             name=np.empty(entries, np.int32),

@@ -65,6 +65,8 @@ class Scan(NamedTuple):
         int64 [max_depth + 1, 5], the open containers, from row 1.
     seen, weighted
         int64 [names], the serial number of the last object that had a field, or a weight, of each name.
+    tally
+        int64 [buckets, 3], for `tocsin.index.events.decoding.value_counts`.
     counters
         int64 [3]: the number of entries, of objects so far, and of records that are unscanned or need conversions.
     record, name, role, weight
@@ -86,6 +88,7 @@ class Scan(NamedTuple):
     names: NameTable
     seen: Int64s
     weighted: Int64s
+    tally: Int64s
     counters: Int64s
     record: Int32s
     name: Int32s

@@ -12,48 +12,46 @@ import numpy as np
 
 from tocsin.index.events.decoding.avro_program import (
     ARRAY,
+    BIG_DECIMAL,
     BOOLEAN,
     BYTES,
     CONVERTER,
     COUNT,
+    DATE,
+    DECIMAL,
     DOUBLE,
     ENUM,
     FIRST,
     FIXED,
     FLOAT,
+    FORM,
     KIND,
     LONG,
     NULL,
     RECORD,
+    SECONDS_AND_NANOS,
     STRING,
     UNION,
     UNSET,
+    UNSIGNED,
     AvroProgram,
 )
 from tocsin.index.events.decoding.avro_readers import read_block_count, read_branch, read_bytes, read_long, read_text
-from tocsin.index.events.decoding.scan_state import IRREGULAR, copy_padded
-from tocsin.index.events.name_table import FULL
-from tocsin.index.events.transcoding.json_values import (
+from tocsin.index.events.decoding.json_values import (
     MAX_ESCAPE_BYTES,
     MAX_VALUE_BYTES,
-    write_date,
     write_decimal,
     write_signed,
     write_string,
-    write_time_of_day,
-    write_timestamp,
     write_unsigned,
 )
+from tocsin.index.events.decoding.logical_types import read_decimal, read_digits, write_time
+from tocsin.index.events.decoding.scan_state import IRREGULAR, copy_padded
+from tocsin.index.events.name_table import FULL
 from tocsin.index.primitives.columns.byte_access import PADDING, copy_bytes, hash_bytes, load_word, store_word, word_of
 from tocsin.index.primitives.columns.byte_rows import Offsets
 from tocsin.index.primitives.jit.annotations import Bool, Int, Int64s, UInt8s
 from tocsin.index.primitives.jit.kernel import bundle, inlined, kernel
-
-HOLE, UNSIGNED, DATE, TIME_OF_DAY, TIMESTAMP, LOCAL_TIMESTAMP, SECONDS_AND_NANOS, DECIMAL, BIG_DECIMAL = range(9)
-"""The forms in which the kernel writes a logical type."""
-
-FORM, DETAIL = range(2)
-"""The columns of `JsonOutput.forms`. The detail is a decimal's scale, or the nanoseconds in a time's unit."""
 
 HOLE_START, HOLE_STOP, HOLE_CONVERTER = HOLE_COLUMNS = range(3)
 """The columns of `JsonOutput.holes`."""
@@ -61,7 +59,7 @@ HOLE_START, HOLE_STOP, HOLE_CONVERTER = HOLE_COLUMNS = range(3)
 _TYPE, _LEFT, _START, _FIRST_KEY = FRAME_COLUMNS = range(4)
 """The columns of `JsonOutput.frames`: a container's type, its children left, its start in ``out`` and in ``keys``."""
 
-HOLES, _KEYS = COUNTERS = range(2)
+HOLES, _KEYS, _LIMIT = COUNTERS = range(3)
 """The indices of `JsonOutput.counters`."""
 
 _NULL, _TRUE, _FALSE = map(word_of, (b"null", b"true", b"false"))
@@ -70,12 +68,12 @@ _BEGIN_OBJECT, _END_OBJECT, _BEGIN_ARRAY, _END_ARRAY, _COMMA, _COLON = b"{}[],:"
 
 @bundle
 class JsonOutput(NamedTuple):
-    """The forms of a program's converters, and the scratch space and output of `write_records`.
+    """The scratch space and output of `write_records`.
 
     Attributes
     ----------
-    forms
-        [converters, 2].
+    max_bytes
+        A text ends at the first value beyond this size.
     seed
         That of `hash_bytes`.
     text
@@ -85,7 +83,7 @@ class JsonOutput(NamedTuple):
     keys
         The hashes of the keys so far in all open maps.
     counters
-        The number of holes, and of keys.
+        The number of holes and of keys, and the position beyond which the current text is sure to exceed ``max_bytes``.
     out
         The JSON texts, one after the other.
     holes
@@ -94,7 +92,7 @@ class JsonOutput(NamedTuple):
         For each record, the end of its text. That of a record which is left to the reference is empty.
     """
 
-    forms: Int64s
+    max_bytes: int
     seed: np.uint64
     text: UInt8s
     frames: Int64s
@@ -144,6 +142,7 @@ def _write_record(program: AvroProgram, output: JsonOutput, size: Int, to: Int) 
     at, depth, type_ = 0, 0, 0
     member = to  # where the name of the current field starts
     output.counters[_KEYS] = 0
+    output.counters[_LIMIT] = to + output.max_bytes
     # Each round writes or reads at least one byte. A comma follows every value, and the end of a container replaces it.
     while _has_room(output, to, 0):
         if types[type_, KIND] == UNION:
@@ -167,6 +166,8 @@ def _write_record(program: AvroProgram, output: JsonOutput, size: Int, to: Int) 
         at, to, depth = _close_containers(program, output, at, size, to, depth)
         if at < 0 or depth == 0:
             return to - 1 if at == size else IRREGULAR
+        if to > output.counters[_LIMIT]:
+            return to
         member = to
         at, to, type_ = _begin_child(program, output, at, size, to, depth)
         if to < 0:
@@ -252,7 +253,9 @@ def _write_scalar(program: AvroProgram, output: JsonOutput, at: Int, size: Int, 
         return at, _write_text(output, start, max(start, at), to)
     if kind == LONG:
         at, number = read_long(text, at, size)
-        return at, write_signed(number, out, to) if converter < 0 else _write_long(output, number, converter, to)
+        return at, write_signed(number, out, to) if converter < 0 else _write_long(
+            program, output, number, converter, to
+        )
     if kind == NULL:
         store_word(out, to, _NULL)
         return at, to + 4
@@ -271,25 +274,17 @@ def _write_scalar(program: AvroProgram, output: JsonOutput, at: Int, size: Int, 
     else:
         count = 8 if kind == DOUBLE else 4 if kind == FLOAT else count if kind == FIXED else -1
         at = at + count if 0 <= count <= size - at else IRREGULAR
-    return at, _write_bytes(output, start, at, converter, to) if at >= 0 and converter >= 0 else IRREGULAR
+    return at, _write_bytes(program, output, start, at, converter, to) if at >= 0 and converter >= 0 else IRREGULAR
 
 
 @kernel
-def _write_long(output: JsonOutput, number: Int, converter: Int, to: Int) -> Int:
+def _write_long(program: AvroProgram, output: JsonOutput, number: Int, converter: Int, to: Int) -> Int:
     """Write an integer that has a logical type."""
-    out, form, end = output.out, output.forms[converter, FORM], np.int64(IRREGULAR)
+    out, form, end = output.out, program.forms[converter, FORM], np.int64(IRREGULAR)
     if form == UNSIGNED:
         end = write_unsigned(number, out, to)
-    elif form == DATE:
-        end = write_date(number, out, to)
-    elif form != HOLE:
-        unit = output.forms[converter, DETAIL]
-        per_second = 10**9 // unit
-        seconds, nanos = number // per_second, number % per_second * unit
-        if form == TIME_OF_DAY:
-            end = write_time_of_day(seconds, nanos, out, to)
-        else:
-            end = write_timestamp(seconds, nanos, 9 if unit == 1 else 6, form == TIMESTAMP, out, to)
+    elif form >= DATE:
+        end = write_time(program, converter, number, 0, out, to)
     if end >= 0:
         return end
     store_word(out, to, number)
@@ -297,18 +292,15 @@ def _write_long(output: JsonOutput, number: Int, converter: Int, to: Int) -> Int
 
 
 @kernel
-def _write_bytes(output: JsonOutput, start: Int, stop: Int, converter: Int, to: Int) -> Int:
+def _write_bytes(program: AvroProgram, output: JsonOutput, start: Int, stop: Int, converter: Int, to: Int) -> Int:
     """Write the value whose converter takes ``output.text[start:stop]``."""
-    text, out, form, end = output.text, output.out, output.forms[converter, FORM], np.int64(IRREGULAR)
-    if form == DECIMAL:
-        end = write_decimal(text, start, stop, output.forms[converter, DETAIL], out, to)
-    elif form == BIG_DECIMAL:
-        first, last = read_bytes(text, start, stop)
-        after, scale = read_long(text, max(last, start), stop)
-        end = write_decimal(text, first, last, scale, out, to) if last >= 0 and after == stop else end
+    text, out, form, end = output.text, output.out, program.forms[converter, FORM], np.int64(IRREGULAR)
+    if form in (DECIMAL, BIG_DECIMAL):
+        number, scale = read_decimal(program, converter, text, start, stop)
+        end = write_decimal(number, scale, out, to)
     elif form == SECONDS_AND_NANOS:
         seconds, nanos = np.int64(load_word(text, start)), np.int64(load_word(text, start + 8))
-        end = write_timestamp(seconds, nanos, 9, np.bool_(True), out, to)
+        end = write_time(program, converter, seconds, nanos, out, to)
     if end >= 0:
         return end
     if not _has_room(output, to, stop - start):
@@ -323,7 +315,8 @@ def _write_variable_decimal(output: JsonOutput, at: Int, size: Int, converter: I
     start, stop = read_bytes(output.text, max(at, 0), size)
     if at < 0 or stop < 0:
         return IRREGULAR, to
-    end = write_decimal(output.text, start, stop, scale, output.out, to)
+    number, usable_scale = read_digits(output.text, start, stop, scale)
+    end = write_decimal(number, usable_scale, output.out, to)
     if end >= 0:
         return stop, end
     if not _has_room(output, to, stop - start):
@@ -340,4 +333,5 @@ def _add_hole(output: JsonOutput, start: Int, stop: Int, converter: Int) -> Int:
     output.holes[hole, HOLE_START], output.holes[hole, HOLE_STOP] = start, stop
     output.holes[hole, HOLE_CONVERTER] = converter
     output.counters[HOLES] = hole + 1
+    output.counters[_LIMIT] += stop - start  # the result may be shorter than the input
     return stop

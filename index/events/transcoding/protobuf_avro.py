@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import numpy as np
 
+from tocsin.index.events.decoding.json_values import write_signed, write_unsigned
 from tocsin.index.events.decoding.scan_state import IRREGULAR, copy_padded
 from tocsin.index.events.name_table import FULL
 from tocsin.index.events.transcoding import protobuf_wire as wire
-from tocsin.index.events.transcoding.json_values import write_signed, write_unsigned
 from tocsin.index.events.transcoding.protobuf_wire import (
     COUNT,
     FIRST,
@@ -22,11 +22,12 @@ from tocsin.index.events.transcoding.protobuf_wire import (
     find_number,
     list_items,
     normalize,
+    read_short_varint,
     sort_entries,
 )
 from tocsin.index.primitives.columns.byte_access import PADDING, copy_bytes, store_word
 from tocsin.index.primitives.columns.byte_rows import ByteRows, Offsets
-from tocsin.index.primitives.jit.annotations import Int, Int64s, UInt8s
+from tocsin.index.primitives.jit.annotations import Bool, Int, Int64s, UInt8s
 from tocsin.index.primitives.jit.kernel import inlined, kernel
 
 MAX_DEPTH = 64
@@ -46,8 +47,10 @@ message does not use.
 """
 
 
-def to_avro(program: ProtobufProgram, values: ByteRows, rows: Int64s, prefix_bytes: int) -> ByteRows:
-    """Rewrite the given rows of a column, which ascend, each from after its prefix.
+def to_avro(
+    program: ProtobufProgram, values: ByteRows, rows: Int64s, prefix_bytes: int, is_delimited: bool = False
+) -> ByteRows:
+    """Rewrite ascending rows of a column, each from after its prefix and, with ``is_delimited``, its length.
 
     In the result, the other rows are empty, and so are those that are left to the reference decoder.
     """
@@ -61,7 +64,9 @@ def to_avro(program: ProtobufProgram, values: ByteRows, rows: Int64s, prefix_byt
     offsets, parts = np.zeros(len(values) + 1, np.int64), [np.zeros(0, np.uint8)]
     while len(rows):
         out = np.empty(2 * int(sizes.sum()) + MAX_GROWTH * longest + 2 * FREE_BYTES, np.uint8)
-        count, end = _rewrite_records(program, work, values.data, values.offsets, rows, prefix_bytes, out, offsets[1:])
+        count, end = _rewrite_records(
+            program, work, values.data, values.offsets, rows, prefix_bytes, is_delimited, out, offsets[1:]
+        )
         parts.append(out[:end])
         rows, sizes = rows[count:], sizes[count:]
     return ByteRows(parts[1] if len(parts) == 2 else np.concatenate(parts), np.cumsum(offsets))
@@ -75,6 +80,7 @@ def _rewrite_records(
     offsets: Offsets,
     rows: Int64s,
     prefix_bytes: Int,
+    is_delimited: Bool,
     out: UInt8s,
     lengths: Int64s,
 ) -> tuple[Int, Int]:
@@ -87,17 +93,24 @@ def _rewrite_records(
         if limit + size + PADDING > len(out):  # the last value starts below the limit
             return record, to
         copy_padded(data, start, size, work.text)
-        end = max(to, _rewrite_record(program, work, size, out, to, limit))
+        end = max(to, _rewrite_record(program, work, size, is_delimited, out, to, limit))
         lengths[rows[record]], to = end - to, end
     return len(rows), to
 
 
 @kernel
-def _rewrite_record(program: ProtobufProgram, work: Workspace, size: Int, out: UInt8s, to: Int, limit: Int) -> Int:
+def _rewrite_record(
+    program: ProtobufProgram, work: Workspace, size: Int, is_delimited: Bool, out: UInt8s, to: Int, limit: Int
+) -> Int:
     """Rewrite the record in ``work.text``. Return its end in ``out``, or a negative number."""
     frames, fields = work.frames, program.fields
+    start, length = read_short_varint(work.text, 0, size) if is_delimited else (0, size)
+    if start < 0 or start + length != size:
+        return IRREGULAR
     frames[0, _FREE] = wire.DEFAULT_ITEM + 1
-    to, depth = _open_message(program, work, 0, 0, size, 0, out, to)
+    to, depth = _open_message(program, work, 0, start, size, 0, out, to)
+    if length and frames[1, _FREE] == frames[0, _FREE]:  # with only unknown fields, it may be another message
+        return IRREGULAR
     # Each round writes a value, closes a message or passes a field.
     while depth and 0 <= to < limit:
         message = frames[depth, _MESSAGE]
@@ -135,6 +148,8 @@ def _open_message(
         store_word(out, to, _first_value(work, inner, 0))
         store_word(out, to + 8, normalize(wire.INT32, _first_value(work, inner, 1)))
         return to + 16, depth
+    if form == wire.UNION and free == frames[depth, _FREE]:
+        return _put_long(1, out, to), depth  # a Value without a field is null, like its first field
     if form == wire.DECIMAL:
         return _put_decimal(work, inner, out, to), depth
     frames[inner, _MESSAGE], frames[inner, _FREE] = message, free
@@ -155,7 +170,9 @@ def _begin_field(program: ProtobufProgram, work: Workspace, depth: Int, out: UIn
     label, first, count = program.fields[field, LABEL], work.slots[depth, place, FIRST], work.slots[depth, place, COUNT]
     if label == wire.IMPLICIT:
         count = 1
-    elif label != wire.EXTENSION:
+    elif label == wire.BRANCH:
+        to = _put_long(place + 1, out, to) if count else to
+    elif label != wire.EXTENSION and not (label == wire.OPTIONAL_UNION and count):
         to = _put_long(count, out, to)  # the branch of a union, or the number of items in a block
     frames[depth, _PLACE], frames[depth, _ITEM], frames[depth, _LAST] = place, first, first + count - 1
     if label != wire.MAPPED:
@@ -194,7 +211,10 @@ def _put_scalar(
     if type_ == wire.ENUM:
         first = program.messages[program.fields[field, TARGET], FIRST]
         found = find_number(program, program.fields[field, TARGET], number, first)
-        return _put_long(found - first, out, to) if found >= 0 else IRREGULAR
+        if found < 0:
+            return IRREGULAR
+        is_null = program.messages[program.fields[field, TARGET], FORM] == wire.NULL
+        return to if is_null else _put_long(found - first, out, to)
     return _put_long(number, out, to) if wire.WIRE_TYPES[type_] >= 0 else IRREGULAR
 
 

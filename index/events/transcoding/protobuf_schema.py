@@ -16,7 +16,7 @@ from fastavro.read import LOGICAL_READERS
 from tocsin.index.events.decoding.avro_program import UNSET_TYPE, AvroProgram, Converter, compile_schema
 from tocsin.index.events.transcoding import protobuf_wire as wire
 from tocsin.index.events.transcoding.protobuf_wire import ProtobufProgram
-from tocsin.schemas.codecs.protobuf.messages import ATTRIBUTE_FORMS, EXACT_FORMS, HOLDERS, is_repeated
+from tocsin.schemas.codecs.protobuf.messages import ATTRIBUTE_FORMS, EXACT_FORMS, HOLDERS, NULL_VALUE, is_repeated
 from tocsin.schemas.codecs.scalars import VARIABLE_DECIMAL
 
 _TIME_FIELDS: Final = [("seconds", wire.INT64), ("nanos", wire.INT32)]
@@ -29,6 +29,15 @@ _STANDARD_MESSAGES: Final = {
     "confluent.type.Decimal": (_DECIMAL_FIELDS, wire.DECIMAL, "bytes", "big-decimal"),
 }
 """The fields that each must have, its form, and the underlying and logical type that it becomes."""
+
+_VALUE_FIELDS: Final = [
+    (wire.ENUM, NULL_VALUE),
+    (wire.DOUBLE, None),
+    (wire.STRING, None),
+    (wire.BOOL, None),
+    (wire.MESSAGE, "google.protobuf.Struct"),
+    (wire.MESSAGE, "google.protobuf.ListValue"),
+]
 
 _KEY_TYPES: Final = frozenset(
     (wire.STRING, wire.INT32, wire.INT64, wire.UINT32, wire.UINT64, wire.SINT32, wire.SINT64)
@@ -77,7 +86,7 @@ class ProtobufSchema:
             numbers = _list_numbers(type_)
             messages.append((len(fields), len(numbers), form))
             numbered += sorted((number, place) for place, number in enumerate(numbers))
-            fields += [self._describe_field(field, form) for field in getattr(type_, "fields", ())]
+            fields += [self._describe_field(field, form, len(numbers)) for field in getattr(type_, "fields", ())]
             fields += [(wire.UNSUPPORTED, wire.EXTENSION, 0, -1)] * (len(numbered) - len(fields))
         columns = np.array(numbered, np.int64).reshape(-1, 2).T
         tables = np.array(messages, np.int64), np.array(fields, np.int64).reshape(-1, 4)
@@ -90,11 +99,11 @@ class ProtobufSchema:
         root = _avro_record(self._types[0], family) | {"name": self._types[0].full_name}
         return compile_schema(root, named, adds_types, _CONVERSIONS)
 
-    def _describe_field(self, field: Any, form: int) -> tuple[int, int, int, int]:
-        """Return the row of `ProtobufProgram.fields`."""
-        label = wire.IMPLICIT if form == wire.ENTRY else _choose_label(field)
+    def _describe_field(self, field: Any, form: int, first_oneof: int) -> tuple[int, int, int, int]:
+        """Return the row of `ProtobufProgram.fields`. The slots of oneofs follow those of fields and extensions."""
+        label = {wire.ENTRY: wire.IMPLICIT, wire.UNION: wire.BRANCH}.get(form, _choose_label(field))
         oneof, target = field.containing_oneof, 0
-        slot = len(field.containing_type.fields) + oneof.index if oneof else -1
+        slot = first_oneof + oneof.index if oneof else -1
         if not _is_supported(field):
             return wire.UNSUPPORTED, min(label, wire.REPEATED), target, slot
         if (inner := field.message_type or field.enum_type) is not None:
@@ -122,7 +131,20 @@ def _is_entry(type_: Any) -> bool:
     return type_ is not None and not _is_enum(type_) and type_.GetOptions().map_entry
 
 
+def _is_union(type_: Any) -> bool:
+    """Return whether a message is ``Value``, with its standard definition."""
+    if type_ is None or type_.full_name != "google.protobuf.Value" or _is_enum(type_):
+        return False
+    members = type_.oneofs[0].fields if type_.oneofs else ()
+    kinds = [(field.type, getattr(field.message_type or field.enum_type, "full_name", None)) for field in members]
+    return kinds == _VALUE_FIELDS and len(members) == len(type_.fields)
+
+
 def _choose_form(type_: Any) -> int:
+    if _is_enum(type_):
+        return wire.NULL if type_.full_name == NULL_VALUE else wire.PLAIN
+    if _is_union(type_):
+        return wire.UNION
     if type_.full_name in _STANDARD_MESSAGES:
         return _STANDARD_MESSAGES[type_.full_name][1]
     return wire.ENTRY if _is_entry(type_) else wire.PLAIN
@@ -131,14 +153,14 @@ def _choose_form(type_: Any) -> int:
 def _choose_label(field: Any) -> int:
     if is_repeated(field):
         return wire.MAPPED if _is_entry(field.message_type) else wire.REPEATED
+    if field.type == wire.MESSAGE and _is_union(field.message_type):
+        return wire.OPTIONAL_UNION
     return wire.OPTIONAL if field.has_presence else wire.IMPLICIT
 
 
 def _is_supported(field: Any) -> bool:
     """Return whether the kernels give a field's values as the reference does. If not, it must be unset."""
     message = field.message_type
-    if field.enum_type is not None:
-        return field.enum_type.full_name not in ("google.protobuf.NullValue", *_STANDARD_MESSAGES)
     if message is None:
         return True
     if field.type != wire.MESSAGE:
@@ -148,7 +170,8 @@ def _is_supported(field: Any) -> bool:
     if message.name == VARIABLE_DECIMAL:
         return _list_plain_fields(message) == _VARIABLE_DECIMAL_FIELDS
     if message.full_name in HOLDERS:
-        return len(_list_plain_fields(message)) == 1 and message.fields[0].enum_type is None
+        is_single = len(message.fields) == 1 and not message.fields[0].has_presence
+        return _is_union(message) or (is_single and message.fields[0].enum_type is None and not _is_entry(message))
     if _is_entry(message):
         return is_repeated(field) and _is_plain_entry(message)
     return True
@@ -167,6 +190,10 @@ def _is_plain_entry(message: Any) -> bool:
 
 
 def _avro_type(type_: Any, family: str) -> Any:
+    if _choose_form(type_) == wire.NULL:
+        return {"type": "null"}
+    if _is_union(type_):
+        return [UNSET_TYPE, *(_avro_value(field, family) for field in type_.fields)]
     if _is_enum(type_):
         return {"type": "enum", "symbols": [type_.values_by_number[number].name for number in _list_numbers(type_)]}
     if type_.full_name in _STANDARD_MESSAGES:
@@ -175,9 +202,7 @@ def _avro_type(type_: Any, family: str) -> Any:
     if type_.name == VARIABLE_DECIMAL:
         return _avro_record(type_, family) | {"logicalType": f"{family}-variable-decimal"}
     if type_.full_name in HOLDERS:  # a record of one field is encoded like that field
-        return _avro_value(type_.fields[0], family)
-    if _is_entry(type_):
-        return {"type": "map", "values": _avro_value(type_.fields[1], family)}
+        return _avro_field(type_.fields[0], family)
     return _avro_record(type_, family)
 
 
@@ -190,8 +215,9 @@ def _avro_field(field: Any, family: str) -> Any:
     value, label = _avro_value(field, family), _choose_label(field)
     if label == wire.OPTIONAL:
         return [UNSET_TYPE, value]
-    if label == wire.MAPPED and not _is_supported(field):
-        return {"type": "map", "values": value}
+    if label == wire.MAPPED:
+        entry = field.message_type
+        return {"type": "map", "values": _avro_value(entry.fields[1], family) if _is_supported(field) else value}
     return {"type": "array", "items": value} if label == wire.REPEATED else value
 
 

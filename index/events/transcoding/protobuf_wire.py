@@ -22,11 +22,15 @@ UNSUPPORTED, DOUBLE, FLOAT, INT64, UINT64, INT32, FIXED64, FIXED32, BOOL, STRING
 GROUP, MESSAGE, BYTES, UINT32, ENUM, SFIXED32, SFIXED64, SINT32, SINT64 = range(10, 19)
 """The types of fields, numbered as in a descriptor."""
 
-IMPLICIT, OPTIONAL, REPEATED, MAPPED, EXTENSION = range(5)
-"""The labels of fields. An implicit field that is not set has its default value. An extension is not written."""
+IMPLICIT, OPTIONAL, OPTIONAL_UNION, BRANCH, REPEATED, MAPPED, EXTENSION = range(7)
+"""The labels of fields. An implicit field that is not set has its default value. An extension is not written.
 
-PLAIN, ENTRY, SECONDS_AND_NANOS, DECIMAL = range(4)
-"""The forms of messages: any other, the entry of a map, ``Timestamp`` and ``Duration``, and Confluent's ``Decimal``."""
+Avro has no union in a union, so an optional ``Value`` shares one with that message's fields, which are its branches.
+"""
+
+PLAIN, ENTRY, SECONDS_AND_NANOS, DECIMAL, UNION, NULL = range(6)
+"""The forms of messages: any other, a map's entry, ``Timestamp`` and ``Duration``, Confluent's ``Decimal``, ``Value``,
+and the enum ``NullValue``."""
 
 FIRST, COUNT, FORM = range(3)
 """The columns of `ProtobufProgram.messages`. `Workspace.slots` has the first two."""
@@ -106,7 +110,7 @@ def _read_varint(text: UInt8s, at: Int, stop: Int) -> tuple[Int, Int]:
 
 
 @inlined
-def _read_short_varint(text: UInt8s, at: Int, stop: Int) -> tuple[Int, Int]:
+def read_short_varint(text: UInt8s, at: Int, stop: Int) -> tuple[Int, Int]:
     """Read a tag or a size. Parsers differ on those that are padded to more than five bytes, or exceed 31 bits."""
     end, number = _read_varint(text, at, stop)
     return end if end <= at + 5 and 0 <= number < 2**31 else IRREGULAR, number
@@ -118,7 +122,7 @@ def _read_value(text: UInt8s, at: Int, stop: Int, wire_type: Int) -> tuple[Int, 
     if wire_type == _VARINT:
         return _read_varint(text, at, stop)
     if wire_type == SIZED:
-        start, size = _read_short_varint(text, at, stop)
+        start, size = read_short_varint(text, at, stop)
         return start + size if start >= 0 and size <= stop - start else IRREGULAR, start
     size = 8 if wire_type == _EIGHT_BYTES else 4 if wire_type == _FOUR_BYTES else 0
     return at + size if 0 < size <= stop - at else IRREGULAR, np.int64(load_bytes(text, at, size))
@@ -160,7 +164,7 @@ def list_items(
         slots[depth, slot, FIRST], slots[depth, slot, COUNT] = DEFAULT_ITEM, 0
     found = first - 1
     while at < stop:
-        at, tag = _read_short_varint(text, at, stop)
+        at, tag = read_short_varint(text, at, stop)
         if at < 0 or tag < 8:
             return IRREGULAR
         start, wire_type = at, tag & 7

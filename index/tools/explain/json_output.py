@@ -32,7 +32,7 @@ def explanation_to_dict(explanation: Explanation) -> dict[str, Any]:
         "missing": list(explanation.missing),
     }
     if hint := describe_odd_bound(subscription):
-        plain["validity_hint"] = hint
+        plain["validity_hint"] = str(hint)  # msgspec encodes no subclass of str
     weighing = explanation.weighing
     if weighing is not None and weighing.met is not None and weighing.wanted is not None:
         plain |= {"share": float(weighing.met), "threshold": float(weighing.wanted)}

@@ -43,9 +43,10 @@ from tocsin.schemas.expression import (
 from tocsin.schemas.filters.leaf_printer import format_attribute, format_value
 from tocsin.schemas.filters.text_order import looks_like_version
 from tocsin.schemas.functions.addresses import address_key
-from tocsin.schemas.functions.derived import FUNCTIONS, NAME_FUNCTIONS, derived_values
+from tocsin.schemas.functions.derived import FUNCTIONS, NAME_FUNCTIONS
 from tocsin.schemas.functions.geo import points_at
-from tocsin.schemas.functions.instants import parse_instant
+from tocsin.schemas.functions.instants import parse_event_time
+from tocsin.schemas.functions.nulls import null_subject
 from tocsin.schemas.functions.numerals import to_number
 from tocsin.schemas.functions.pairs import ARITHMETIC, MAX_PAIRS, has_too_many_pairs, is_operand, is_valid_argument
 from tocsin.schemas.functions.structure import element_events, fields_at, items_of
@@ -58,7 +59,7 @@ from tocsin.schemas.values import Value
 NUMBER, STRING, BOOLEAN, TIME = "a number", "a string", "a boolean", "a time"
 
 _PARSERS: dict[str, Callable[[str], object]] = {
-    TIME: parse_instant,
+    TIME: parse_event_time,
     "a version": version_key,
     "an IP address": address_key,
 }
@@ -71,7 +72,7 @@ def wrong_type(leaf: Leaf, event: Event) -> str | None:
         case Element(attribute, where):
             return _first_inside((where,), element_events(event, attribute))
         case AtLeast(_, args):
-            return _first_inside(args, (event,))
+            return None if null_subject(leaf) else _first_inside(args, (event,))
         case ExplicitNull() | IsObject() | Distinct():
             return None
         case Near():
@@ -129,8 +130,6 @@ def _of_attribute(attribute: Attribute, wanted: list[str], event: Event) -> str 
     if attribute.other is None:
         return _of_attribute(attribute.of, [takes], event)
     message = _of_second_input(attribute.function, attribute.of, attribute.other, event)
-    if message is None and takes == TIME and any(map(_is_local, values_of(event, attribute.of))):
-        return None  # it lacks only the zone
     return message or _of_attribute(attribute.of, [takes], event)
 
 
@@ -153,8 +152,6 @@ def _of_second_input(function: str, attribute: Attribute, other: Attribute, even
 def _message(value: Value, wanted: list[str], attribute: Attribute) -> str:
     shown, name = format_value(value), format_attribute(attribute)
     shown = shown if len(shown) <= 40 else f"{shown[:39]}…"
-    if TIME in wanted and _is_local(value):
-        return f"{shown} has no time zone; give it one with to_time({name}, 'UTC')"
     problem = f"{shown} is {_type_of(value)}, not {' or '.join(wanted)}"
     if NUMBER in wanted and isinstance(value, str) and looks_like_version(value, name) and not address_key(value):
         return f"{problem}; compare versions as in {name} version >= {shown}"
@@ -187,8 +184,3 @@ def _is_of(kind: str, value: Value) -> bool:
     if kind in _PARSERS:
         return isinstance(value, str) and _PARSERS[kind](value) is not None
     return _type_of(value) == kind
-
-
-def _is_local(value: Value) -> bool:
-    """Return whether a value is a time of day without a zone."""
-    return bool(derived_values("to_time", (), value)) and not _is_of(TIME, value)

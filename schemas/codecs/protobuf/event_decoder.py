@@ -8,6 +8,7 @@ from __future__ import annotations
 import base64
 import importlib
 import re
+from abc import ABC, abstractmethod
 from collections.abc import Iterable
 from contextlib import suppress
 from functools import partial
@@ -45,15 +46,11 @@ _GOOGLE_FILE = re.compile(r"(google/(?:protobuf|type|api|rpc)/\w+)\.proto", re.A
 """The standard files that the packages of the ``protobuf`` extra have as modules."""
 
 
-class ProtobufEventDecoder:
-    """Decodes events that a schema registry's Protobuf serializer has written.
+class MessageDecoder(ABC):
+    """Turns parsed messages into events. With ``adds_types``, a message's full name is its attribute ``$type``."""
 
-    With ``adds_types``, the full name of an event's message is its attribute ``$type``.
-    """
-
-    def __init__(self, registry: Registry, adds_types: bool = False) -> None:
+    def __init__(self, adds_types: bool) -> None:
         self._adds_types = adds_types
-        self._schemas = SchemaCache(registry, "PROTOBUF", _message_classes)
 
     def decode(
         self, value: bytes, time: int | None = None, limits: Limits = DEFAULT_LIMITS, schema_header: bytes | None = None
@@ -69,8 +66,6 @@ class ProtobufEventDecoder:
         """
         if len(value) > limits.record_bytes:
             raise record_too_large(len(value), limits)
-        if not value and schema_header is None:
-            raise ValidationError("event.empty", "the event is empty; expected a Protobuf message")
         message = self._parse(value, schema_header)
         fields, name = message_fields(message), type(message).DESCRIPTOR.full_name
         attributes, document = (
@@ -81,6 +76,18 @@ class ProtobufEventDecoder:
     def read_exactly(self, value: bytes, schema_header: bytes | None = None) -> Any:
         """Return the fields of a valid event, with the forms of `tocsin.schemas.codecs.event_bodies`."""
         return exact_fields(self._parse(value, schema_header))
+
+    @abstractmethod
+    def _parse(self, value: bytes, schema_header: bytes | None) -> Any:
+        """Return a record's message; raises like `decode`."""
+
+
+class ProtobufEventDecoder(MessageDecoder):
+    """Decodes events that a schema registry's Protobuf serializer has written."""
+
+    def __init__(self, registry: Registry, adds_types: bool = False) -> None:
+        super().__init__(adds_types)
+        self._schemas = SchemaCache(registry, "PROTOBUF", _message_classes)
 
     def find_message(self, schema_id: SchemaId, rest: bytes) -> tuple[Any, int]:
         """Return the class that the indexes at the start of ``rest`` name, and their length; raises like `decode`."""
@@ -100,6 +107,8 @@ class ProtobufEventDecoder:
         return message_class, stream.tell()
 
     def _parse(self, value: bytes, schema_header: bytes | None) -> Any:
+        if not value and schema_header is None:
+            raise ValidationError("event.empty", "the event is empty; expected a Protobuf message")
         schema_id, rest = split_frame(value, "event", schema_header)
         message_class, index_bytes = self.find_message(schema_id, rest)
         try:
@@ -126,20 +135,21 @@ def _malformed(reason: str) -> ValidationError:
 def _read_indexes(stream: BytesIO) -> tuple[int, ...]:
     """Read a count and as many indexes, all encoded like Avro integers. Return an empty tuple if they are malformed."""
     with suppress(EOFError, IndexError, OverflowError):
-        count = _read_integer(stream)
+        count = read_integer(stream)
         if 0 <= count <= MAX_INDEXES:
-            return tuple(_read_integer(stream) for _ in range(count)) or (0,)
+            return tuple(read_integer(stream) for _ in range(count)) or (0,)
     return ()
 
 
-def _read_integer(stream: BytesIO) -> Any:
+def read_integer(stream: BytesIO) -> Any:
+    """Read a zig-zag varint."""
     return schemaless_reader(stream, "long", None)
 
 
 def _message_classes(text: str, references: dict[str, str]) -> MessageClasses:
     pool = descriptor_pool.DescriptorPool()  # one per schema, because the versions of a message share its name
     files = {name: _parse_file(name, reference) for name, reference in references.items()}
-    file = _add_file(pool, _parse_file("registered schema", text), files)
+    file = add_file(pool, _parse_file("registered schema", text), files)
     declared = FileDescriptorProto.FromString(file.serialized_pb).message_type
     return _classes_by_indexes(declared, file.message_types_by_name, ())
 
@@ -153,12 +163,12 @@ def _parse_file(name: str, text: str) -> Any:
     return file
 
 
-def _add_file(pool: Any, file: Any, references: dict[str, Any]) -> Any:
+def add_file(pool: Any, file: Any, references: dict[str, Any]) -> Any:
     """Add a file and its imports to a pool. An import that is not a reference is a standard file."""
     with suppress(KeyError):
         return pool.FindFileByName(file.name)
     for name in file.dependency:
-        _add_file(pool, references[name] if name in references else _standard_file(name), references)
+        add_file(pool, references[name] if name in references else _standard_file(name), references)
     return pool.AddSerializedFile(file.SerializeToString())
 
 

@@ -22,6 +22,7 @@ from tocsin.schemas.codecs.scalars import (
     is_in_time_range,
     timestamp_value,
 )
+from tocsin.schemas.errors import ValidationError
 
 _HAS_IS_REPEATED = hasattr(FieldDescriptor, "is_repeated")
 _NANOS = 10**9
@@ -30,6 +31,8 @@ HOLDERS = frozenset(
     f"google.protobuf.{name}" for name in ("Struct", "ListValue", "Value", *(f"{kind}Value" for kind in _WRAPPERS))
 )
 """The messages that stand for their only field."""
+
+NULL_VALUE = "google.protobuf.NullValue"
 
 
 class _Forms(NamedTuple):
@@ -76,8 +79,12 @@ def _default_fields(descriptor: Any, sent: tuple[str, ...]) -> dict[str, Any]:
 def _field_value(field: Any, value: Any, forms: _Forms) -> Any:
     if not is_repeated(field):
         return _single_value(field, value, forms)
-    if field.message_type is not None and field.message_type.GetOptions().map_entry:
+    if is_map(field):
         of_values = field.message_type.fields_by_name["value"]
+        if bytes in map(type, value):  # proto2 does not check its strings
+            raise ValidationError(
+                "event.protobuf", f"a key of the map {field.full_name} is not UTF-8; have the producer encode it so"
+            )
         # Sorted, because the order of a map differs between processes, and a replay must give the same bytes.
         return {_map_key(key): _single_value(of_values, value[key], forms) for key in sorted(value)}
     return [_single_value(field, element, forms) for element in value]
@@ -88,6 +95,23 @@ def is_repeated(field: Any) -> bool:
     return bool(field.is_repeated if _HAS_IS_REPEATED else field.label == FieldDescriptor.LABEL_REPEATED)
 
 
+def is_map(field: Any) -> bool:
+    """Return whether a field is a map, which a descriptor has as a repeated message."""
+    return field.message_type is not None and is_repeated(field) and field.message_type.GetOptions().map_entry
+
+
+def has_attribute(message: Any, name: str) -> bool:
+    """Return whether the events of a message's descriptor can have an attribute or an object of a dotted name."""
+    first, _, rest = name.partition(".")
+    if (field := message.fields_by_name.get(first)) is None or not rest:
+        return field is not None
+    if (inner := field.message_type) is None or inner.full_name in ATTRIBUTE_FORMS.messages:
+        return False
+    if inner.full_name in HOLDERS:
+        return any(one.message_type is not None for one in inner.fields)
+    return is_map(field) or has_attribute(inner, rest)  # a key can be any text, with dots too
+
+
 def _map_key(key: str | bool | int) -> str:
     return key if isinstance(key, str) else str(key).lower()
 
@@ -96,7 +120,7 @@ def _single_value(field: Any, value: Any, forms: _Forms) -> Any:
     if field.message_type is not None:
         return _message_value(field.message_type.full_name, value, forms)
     if field.enum_type is not None:
-        if field.enum_type.full_name == "google.protobuf.NullValue":
+        if field.enum_type.full_name == NULL_VALUE:
             return None
         symbol = field.enum_type.values_by_number.get(value)
         return value if symbol is None else symbol.name

@@ -49,7 +49,10 @@ def find_kql(text: str, tokens: Sequence[Token]) -> Iterator[tuple[Token, str]]:
             problem = "has a space after its sign, as a comparison in Kibana's KQL can; write"
             yield token._replace(text=found[0]), f"{problem} {found[1]}{found[2]:.120}"
         elif token.kind == "term" and _is_operator(before, token, after, second):
-            yield token, f"is a word, unlike in Kibana's KQL; write the operator as {token.text.upper()}"
+            yield (
+                token,
+                f"is a word, unlike in Kibana's KQL; write the operator as {token.text.upper()}, or quote the word",
+            )
         elif before.kind != ":" and not in_field[-1] and (found := _COMPARISON.match(text, token.start)):
             spelling = _respell(found["field"], found["sign"], found["value"])
             problem = f"is not a comparison in Lucene's syntax, which differs from Kibana's KQL; write {spelling:.120}"

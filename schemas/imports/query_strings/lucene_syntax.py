@@ -17,6 +17,7 @@ from tocsin.schemas.imports.bool_clauses import Clause, Occur, Query
 from tocsin.schemas.imports.parts import expect_weight, next_depth, unsupported_error
 from tocsin.schemas.imports.query_strings.kibana import Token, find_kql
 from tocsin.schemas.imports.query_strings.search import Search
+from tocsin.schemas.validation.rejections import Rejection
 
 _SPACE: Final = " \t\n\r\u3000"
 _CHARACTER: Final = rf'(?>[^{_SPACE}!():^\[\]"{{}}~*?\\/]|\\.)'
@@ -85,7 +86,7 @@ class _Parser:
                 raise ValidationError(error.code, f"{error.message}; also, {hints[0]}", error.path) from None
             raise
         for hint in hints:
-            self._default.texts.context.note_ambiguity(hint, self._path)
+            self._default.texts.context.note_ambiguity(Rejection(hint), self._path)
         return query
 
     def _scan(self) -> Iterator[Token]:

@@ -19,7 +19,11 @@ _WINDOWS_PIPELINES: Final = ("sysmon", "windows", "elasticsearch")
 
 
 def from_sigma(
-    text: str, pipelines: Sequence[str] = (), log_source: Mapping[str, str] | None = None, windows: str | None = None
+    text: str,
+    pipelines: Sequence[str] = (),
+    log_source: Mapping[str, str] | None = None,
+    windows: str | None = None,
+    all_events: bool = False,
 ) -> dict[str, dict[str, Any]]:
     """Convert Sigma rules to subscription records by id, as `tocsin.Matcher.add_many` takes them.
 
@@ -30,11 +34,12 @@ def from_sigma(
     pipelines
         The names of installed pySigma pipelines, or the paths of pipeline files.
     log_source
-        The event field that must equal a rule's ``product``, ``category`` or ``service``, by that name. By default, a
-        rule applies to every event.
+        The event field that must equal a rule's ``product``, ``category`` or ``service``, by that name.
     windows
         The layout of Windows events: ``evtx``, ``winlogbeat``, ``ecs`` or ``flat``. Each Windows rule is then tied to
         its channel and event ids, and the other rules are left out.
+    all_events
+        If true, a rule that nothing ties to its log source applies to every event. By default it is rejected.
 
     Raises
     ------
@@ -46,10 +51,10 @@ def from_sigma(
     Warns
     -----
     AmbiguousQueryWarning
-        For rules that apply to every event, have an unknown channel or have a flawed description.
+        For rules that match nearly every event, have an unknown channel or have a flawed description.
     """
     pipelines = [pipelines] if isinstance(pipelines, str) else pipelines
-    rules = create_rule_set(pipelines, list((log_source or {}).items()), windows)
+    rules = create_rule_set(pipelines, list((log_source or {}).items()), windows, all_events)
     from tocsin.schemas.imports.sigma.rule_set import Skipped
 
     rules.add("text", text)
@@ -63,7 +68,9 @@ def from_sigma(
     return records
 
 
-def create_rule_set(pipelines: Sequence[str], log_source: Sequence[tuple[str, str]], windows: str | None) -> RuleSet:
+def create_rule_set(
+    pipelines: Sequence[str], log_source: Sequence[tuple[str, str]], windows: str | None, all_events: bool = False
+) -> RuleSet:
     """Return an empty rule set; the parameters are those of `from_sigma`, with ``log_source`` as pairs.
 
     Raises
@@ -80,7 +87,7 @@ def create_rule_set(pipelines: Sequence[str], log_source: Sequence[tuple[str, st
     from tocsin.schemas.imports.sigma.rule_set import RuleSet
 
     if windows is None:
-        return RuleSet(pipelines, log_source)
+        return RuleSet(pipelines, log_source, all_events=all_events)
     if not all(find_spec(f"sigma.pipelines.{name}") for name in _WINDOWS_PIPELINES):
         raise TocsinError(
             "rules for Windows events need pySigma's published pipelines, which require pySigma 1.5; install them "

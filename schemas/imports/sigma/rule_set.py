@@ -30,8 +30,9 @@ if TYPE_CHECKING:
 Rule = SigmaRule | SigmaCorrelationRule
 
 _UNTIED = (
-    "no log source restricts the rule, so it applies to every event, and only under its own field names; pass "
-    "--windows for Windows events, or else --log-source or a pipeline"
+    "nothing ties the rule to the {part} {source!r:.60}, so it would match other events too; pass --windows for "
+    "Windows events, --log-source {part}=FIELD, a pipeline that tests it, or --all-events if every event counts (in "
+    "Python: windows, log_source, pipelines or all_events)"
 )
 _ALWAYS = "the rule matches an event without any of its fields, and so nearly every event; tie it to its log source"
 _NAMED_RULES = 3
@@ -72,6 +73,8 @@ class RuleSet:
         Pairs of ``product``, ``category`` or ``service`` and an event field that must equal this part of a rule.
     windows
         The layout of Windows events. With one, the rules of other products are left out.
+    all_events
+        Whether to convert a rule that nothing ties to its log source.
 
     Attributes
     ----------
@@ -89,8 +92,10 @@ class RuleSet:
         pipelines: Sequence[str],
         log_source: Sequence[tuple[str, str]],
         windows: Callable[[SigmaRule], WindowsFields] | None = None,
+        all_events: bool = False,
     ) -> None:
         self.left_out = 0
+        self._all_events = all_events
         self._pipeline = load_pipelines(pipelines)
         self._log_source = log_source
         self._windows = windows
@@ -259,6 +264,7 @@ class RuleSet:
         sources = dict.fromkeys((field, getattr(rule.logsource, part)) for part, field in self._log_source)
         required = [(field, source) for field, source in sources if source]
         tests = [equals_any([field], [source]) for field, source in required]
+        lost = self._describe_lost_source(rule)
         self._apply_filters(rule)
         selections = len(rule.detection.detections)
         apply_pipeline(self._pipeline, rule)
@@ -274,11 +280,19 @@ class RuleSet:
             for field, count in Counter(field for field, _ in required).items()
             if count > 1
         ]
-        if not tests and len(rule.detection.detections) == selections:  # a pipeline adds a selection for each test
-            warnings.append(_UNTIED)
+        is_piped = len(rule.detection.detections) > selections  # a pipeline adds a selection for each test
+        if lost and not (is_piped or self._windows or self._all_events):
+            raise unsupported_error(lost, "")
         if matches_empty_event(expression):
             warnings.append(_ALWAYS)
         return _Detection(expression, fields, warnings)
+
+    def _describe_lost_source(self, rule: SigmaRule) -> str | None:
+        """Return a message unless an event field tells the rule's kind of event. A product has many kinds."""
+        parts = [part for part in ("category", "service") if getattr(rule.logsource, part)] or ["product"]
+        source = getattr(rule.logsource, parts[0])
+        is_tied = any(part in parts for part, _ in self._log_source)
+        return _UNTIED.format(part=parts[0], source=source) if source and not is_tied else None
 
     def _apply_filters(self, rule: SigmaRule) -> None:
         for name, document in self._invalid_filters:

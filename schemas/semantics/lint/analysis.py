@@ -9,19 +9,22 @@ import msgspec
 
 from tocsin.schemas.codecs.json_codec import decode_subscription
 from tocsin.schemas.codecs.wire_subscription import Warn, until_subscription
-from tocsin.schemas.expression import And, Expression
+from tocsin.schemas.expression import And, Element, Expression
 from tocsin.schemas.limits import DEFAULT_LIMITS, Limits
+from tocsin.schemas.predicates import iterate_leaves, names_of
 from tocsin.schemas.records import Mode, Subscription
 from tocsin.schemas.semantics.lint.absence import find_unknown_mismatches
 from tocsin.schemas.semantics.lint.constants import describe_constant, describe_excluded
 from tocsin.schemas.semantics.lint.cycles import find_split_ranges
-from tocsin.schemas.semantics.lint.leaf_mistakes import has_only_ordinary_leaves, is_ordinary, review_leaf
+from tocsin.schemas.semantics.lint.leaf_mistakes import LeafReview, has_only_ordinary_leaves, is_ordinary, review_leaf
 from tocsin.schemas.semantics.lint.leaves import signed_leaves
 from tocsin.schemas.semantics.lint.patterns import is_topic_name
 from tocsin.schemas.semantics.lint.sql_spellings import find_sql_spellings, may_have_sql_spellings
+from tocsin.schemas.semantics.lint.value_types import RECORD_PART
 from tocsin.schemas.semantics.lint.witnesses import may_be_constant
 from tocsin.schemas.validation.likely_mistakes import MAX_WARNINGS
 from tocsin.schemas.validation.policy_warnings import find_policy_mistakes
+from tocsin.schemas.validation.rejections import in_field, raise_first_rejection, rejections_first
 
 _NULL: Final = msgspec.Raw(b"null")
 
@@ -39,13 +42,22 @@ _decode_source = msgspec.json.Decoder(_Source).decode
 
 
 def lint_subscription(
-    id_: str, value: bytes, limits: Limits = DEFAULT_LIMITS, warn: Warn | None = None
+    id_: str, value: bytes, limits: Limits = DEFAULT_LIMITS, warn: Warn | None = None, may_be_stored: bool = False
 ) -> Subscription:
-    """Decode a JSON subscription like `decode_subscription`, and pass each of its likely mistakes to ``warn``."""
-    subscription = decode_subscription(id_, value, limits, warn)
-    if warn is not None:
-        for message in find_mistakes(subscription, value):
-            warn(message)
+    """Decode a JSON subscription like `decode_subscription`, and pass each of its likely mistakes to ``warn``.
+
+    A proven mistake raises `ValidationError`, unless the subscription ``may_be_stored`` already: ``warn`` then gets it
+    as a `tocsin.schemas.validation.rejections.Rejection`. Without ``warn``, this only decodes.
+    """
+    if warn is None:
+        return decode_subscription(id_, value, limits)
+    messages: list[str] = []
+    subscription = decode_subscription(id_, value, limits, messages.append)
+    messages += find_mistakes(subscription, value)
+    if messages and not may_be_stored:
+        raise_first_rejection(messages)
+    for message in messages:
+        warn(message)
     return subscription
 
 
@@ -81,15 +93,18 @@ def find_mistakes(subscription: Subscription, value: bytes) -> list[str]:
         messages = [] if constant is None else [constant]
     else:
         messages = _lint_filter(expression, source.filter, subscription.mode, scope)
+        if messages:
+            messages = [in_field("$.expression" if source.filter is None else "$.filter", one) for one in messages]
     if scope is not None:
-        messages += (f"in scope, {message}" for message in _lint_filter(scope, source.scope))
+        messages += (in_field("$.scope", message) for message in _lint_filter(scope, source.scope))
         if not messages and subscription.mode == "all" and (message := describe_excluded(expression, scope)):
             messages.append(message)
     if (policy := subscription.alert) is not None:
         until = until_subscription(subscription)
         if until is not None:
             messages += (
-                f"in until, {message}" for message in _lint_filter(until.expression, policy.until, "all", scope)
+                in_field("$.alert.until", message)
+                for message in _lint_filter(until.expression, policy.until, "all", scope)
             )
         messages += find_policy_mistakes(policy, expression, None if until is None else until.expression)
     return messages
@@ -108,11 +123,13 @@ def _lint_filter(
     unusual = [signed for signed in leaves if not is_ordinary(signed[0])]
     messages = [] if text is None or is_spelt_plainly else find_sql_spellings(text, known)
     if unusual:
+        inner = (one for leaf, _ in unusual if type(leaf) is Element for one in iterate_leaves(leaf.where))
+        of_elements = {id(one) for one in inner if any(map(RECORD_PART.match, names_of(one)))}
         for leaf, _ in unusual:
-            review = review_leaf(leaf)
+            review = LeafReview() if id(leaf) in of_elements else review_leaf(leaf)  # there, $key is a plain field
             messages += review.mistakes or ([review.constant] if review.constant and not constant else ())
         messages += find_unknown_mismatches(unusual, known)
         messages += find_split_ranges(expression, unusual) if mode == "all" else ()
     if messages:
-        messages = list(dict.fromkeys(messages))[:MAX_WARNINGS]
+        messages = rejections_first(messages)[:MAX_WARNINGS]
     return messages if constant is None else [*messages, constant]

@@ -7,7 +7,6 @@ from typing import Final
 
 from tocsin.schemas.expression import Glob, In, Leaf, NotIn
 
-_CLASS_OR_ESCAPE: Final = re.compile(r"\\.|\[(\^?)[^]]*+\]?", re.DOTALL)
 _LEVEL: Final = re.compile(
     r"(?:\A|(?<=/))\+(?=/)|(?<=[^/]/)[+#>]\Z|(?<=[\w*?\]]\.)[#>]\Z|(?:\A|(?<=[\w*]\.))#(?=\.[\w*])"
 )
@@ -27,8 +26,6 @@ def is_topic_name(name: str) -> bool:
 def describe_pattern(leaf: Leaf) -> str | None:
     """Return a message if a pattern, or a value of a topic, has a wildcard that does not work here."""
     if type(leaf) is Glob:
-        if "[^" in leaf.pattern and any(found[1] for found in _CLASS_OR_ESCAPE.finditer(leaf.pattern)):
-            return "in a glob pattern, [^ lists the character ^ and those after it; to exclude them, write [!"
         return _describe_level(_LEVEL.search(leaf.pattern))
     if (type(leaf) is In or type(leaf) is NotIn) and isinstance(leaf.attribute, str) and is_topic_name(leaf.attribute):
         levels = (_LEVEL.search(value) or _STAR_LEVEL.search(value) for value in leaf.values if isinstance(value, str))

@@ -1,9 +1,12 @@
-"""Rewrites a range over ``x + c``, ``x - c``, ``x * c`` or ``x / c`` as an exactly equivalent range over ``x``.
+"""Rewrites a range over ``x + c``, ``x - c``, ``x * c`` or ``x / c`` as exactly equivalent ranges over ``x``.
 
 `tocsin.schemas.functions.arithmetic` returns the exact result if it is a 64-bit integer, and the nearest double
 otherwise. The two differ only beyond 2**53, where both are on the same side of any bound of smaller magnitude. For such
 a bound, only the nearest double matters. Rounding is monotonic, so the preimage of the range is an interval, and its
 endpoints are computed with exact rational arithmetic.
+
+A short decimal has its decimal result instead, which differs by less than its last digit. So only the two short
+decimals around an endpoint can be on the wrong side of it, and each is tested by itself.
 """
 
 from __future__ import annotations
@@ -11,9 +14,12 @@ from __future__ import annotations
 import math
 from collections.abc import Callable
 from fractions import Fraction
-from typing import NamedTuple
+from functools import lru_cache
+from typing import Any, NamedTuple
 
-from tocsin.schemas.expression import Derive, Range
+from tocsin.schemas.expression import Derive, Expression, Or, Range
+from tocsin.schemas.functions.arithmetic import DECIMAL_END, DIGITS, MAX_PLACES
+from tocsin.schemas.functions.derived import derived_values
 from tocsin.schemas.values import INT64_MAX, MAX_EXACT_INTEGER, Number
 
 _INVERSES: dict[str, Callable[[Fraction, Fraction], Fraction]] = {
@@ -35,8 +41,55 @@ class _Endpoint(NamedTuple):
         return _Endpoint(-self.place, self.closed)
 
 
+def exact_preimage(leaf: Range) -> Expression:
+    """Return the equivalent ranges over the function's input, or the leaf itself if there are none."""
+    return leaf if isinstance(leaf.attribute, str) else _find_preimage(leaf) or leaf
+
+
+@lru_cache(64)  # the compiler asks twice: whether a leaf is plain, and for its normal form
+def _find_preimage(leaf: Range) -> Expression | None:
+    binary = range_preimage(leaf)
+    call: Any = leaf.attribute
+    if binary is leaf:
+        return None
+    is_whole = all(type(number) is not float for number in (*call.args, leaf.gt, leaf.ge, leaf.lt, leaf.le))
+    if call.function == "divide" or (is_whole and call.function != "multiply"):  # whole sums have whole endpoints
+        return binary
+    low: Any = -math.inf if binary.ge is None else binary.ge
+    high: Any = math.inf if binary.le is None else binary.le
+    aligned = 0 if call.function == "multiply" else call.args[0]
+    decimals = {*_decimals_around(low, aligned), *_decimals_around(high, aligned)}
+    if not (misplaced := [x for x in decimals if _holds(leaf, call, x) != (low <= x <= high)]):
+        return binary
+    # Membership changes at each edge, so toggling those of a point adds or removes it, and joins its neighbours.
+    after = math.nextafter(high, math.inf)
+    edges = {low, after} if low <= high else set()
+    for x in misplaced:
+        edges ^= {x, math.nextafter(x, math.inf)}
+    ordered = sorted(edges)
+    starts = [binary.ge if edge == low else edge for edge in ordered[::2]]
+    ends = [binary.le if edge == after else math.nextafter(edge, -math.inf) for edge in ordered[1::2]]
+    ranges = tuple(Range(call.of, ge=start, le=end) for start, end in zip(starts, ends, strict=True))
+    return ranges[0] if len(ranges) == 1 else Or(ranges)
+
+
+def _decimals_around(x: Number, aligned: Number) -> tuple[float, ...]:
+    """Return the nearest decimals on both sides of ``x`` that fit when their point is aligned with another number's."""
+    if not 0 < (size := max(abs(x), abs(aligned))) < DECIMAL_END:
+        return ()
+    magnitude = int(f"{size:.{DIGITS + 1}e}".partition("e")[2])  # log10 can round up
+    scale = 10 ** min(DIGITS - 1 - magnitude, MAX_PLACES)
+    return math.floor(x * scale) / scale, math.ceil(x * scale) / scale
+
+
+def _holds(leaf: Any, call: Derive, x: float) -> bool:
+    (result,) = derived_values(call.function, call.args, x)
+    is_above = (leaf.gt is None or result > leaf.gt) and (leaf.ge is None or result >= leaf.ge)
+    return is_above and (leaf.lt is None or result < leaf.lt) and (leaf.le is None or result <= leaf.le)
+
+
 def range_preimage(leaf: Range) -> Range:
-    """Return the equivalent range over the function's input, or the leaf itself if there is none."""
+    """Return the range over the function's input that is equivalent in binary arithmetic, or else the leaf itself."""
     attribute = leaf.attribute
     low = leaf.ge if leaf.gt is None else leaf.gt
     high = leaf.le if leaf.lt is None else leaf.lt
@@ -78,15 +131,18 @@ def _start(bound: Number, strict: bool) -> _Endpoint:
     The endpoint is halfway to the previous double. Ties round to even, as in Python's integer division with ``/``.
     """
     double = math.nextafter(bound, math.inf) if strict else float(bound)
-    middle = (Fraction(math.nextafter(double, -math.inf)) + Fraction(double)) / 2
-    return _Endpoint(middle, middle.numerator / middle.denominator >= double)
+    (a, b), (c, d) = math.nextafter(double, -math.inf).as_integer_ratio(), double.as_integer_ratio()
+    middle = a * d + c * b, 2 * b * d  # each operation on a Fraction would reduce it
+    return _Endpoint(Fraction(*middle), middle[0] / middle[1] >= double)
 
 
 def _first(end: _Endpoint) -> Number:
     """Return the smallest 64-bit integer or finite double at or above a lower endpoint, or raise OverflowError."""
     place, closed = end
     double = place.numerator / place.denominator
-    if double < place or (double == place and not closed):
+    a, b = double.as_integer_ratio()
+    excess = a * place.denominator - place.numerator * b
+    if excess < 0 or (excess == 0 and not closed):
         double = math.nextafter(double, math.inf)
     integer = math.ceil(place) if closed else math.floor(place) + 1
     if abs(integer) <= INT64_MAX:

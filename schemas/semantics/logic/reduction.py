@@ -40,7 +40,7 @@ from tocsin.schemas.functions.versions import version_key
 from tocsin.schemas.semantics.logic.at_least import reduce_at_least
 from tocsin.schemas.semantics.logic.keyword_reduction import reduce_keywords
 from tocsin.schemas.semantics.logic.plain_patterns import plain_pattern
-from tocsin.schemas.semantics.logic.preimages import range_preimage
+from tocsin.schemas.semantics.logic.preimages import exact_preimage
 from tocsin.schemas.values import Value
 
 NEVER = Or(())
@@ -59,7 +59,7 @@ def unscored_in(attribute: Attribute, values: tuple[Value, ...]) -> In:
 
 def _range(leaf: Range) -> Expression:
     if leaf.type != "time":
-        return range_preimage(leaf)
+        return exact_preimage(leaf)
     given = {name: getattr(leaf, name) for name in ("gt", "ge", "lt", "le") if getattr(leaf, name) is not None}
     bounds: dict[str, Any] = {name: parse_instant(text) for name, text in given.items()}
     if None in bounds.values():

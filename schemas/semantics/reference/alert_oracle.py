@@ -11,19 +11,15 @@ from dataclasses import dataclass, field
 from fractions import Fraction
 from typing import Literal, NamedTuple
 
-from tocsin.schemas.alerts import DEFAULT_GRACE_SECONDS, AlertPolicy, LeastChange, converted_attribute
+from tocsin.schemas.alerts import DEFAULT_GRACE_SECONDS, LAPSE, AlertPolicy, LeastChange, converted_attribute
 from tocsin.schemas.codecs.wire_expression import scope_digest
 from tocsin.schemas.codecs.wire_subscription import until_subscription
 from tocsin.schemas.functions.numerals import as_written, single_number, to_numbers, wide_integers
 from tocsin.schemas.records import AlertStatus, Event, Subscription
 from tocsin.schemas.semantics.reference.oracle import in_scope, match_subscription
 from tocsin.schemas.semantics.reference.oracle_sums import UNIT, add_amount, read_amount
-from tocsin.schemas.validation.policy_warnings import (
-    compared_attributes,
-    describe_ignored_events,
-    describe_late_events,
-    describe_unrelated_ends,
-)
+from tocsin.schemas.semantics.reference.run_ends import has_attribute, needed_attributes
+from tocsin.schemas.validation.policy_warnings import describe_ignored_events, describe_late_events
 from tocsin.schemas.values import Value, value_key
 
 RETENTION = 3_600_000_000
@@ -38,7 +34,7 @@ Key = tuple[frozenset[object], ...]
 class OracleAlert(NamedTuple):
     """A notification. ``points`` is a fixed-point score, and ``reference`` the values that ``changed`` compared with.
 
-    ``cited`` is the ``origin`` of the event that it cites, or None for an expected key without a match. ``total`` is
+    ``cited`` is the ``origin`` of the event that it cites, or None for an expected key or a lapsed run. ``total`` is
     that of a sum's window. `AlertOracle.recipient` tells which topic and labels it has.
     """
 
@@ -60,8 +56,21 @@ class OracleIncident(NamedTuple):
     since: int
 
 
+class _Time(NamedTuple):
+    """An event's time, and whether it is the job's because the timestamp was unusable."""
+
+    value: int
+    is_jobs: bool
+
+    def of_key(self, entry: _Entry) -> _Time:
+        return _Time(int(max(self.value, entry.newest)), True) if self.is_jobs else self
+
+
 @dataclass
 class _Entry:
+    """``lag`` is how far the key's timestamps are behind the clock, or None after an unusable one."""
+
+    lag: int | None = 0
     newest: float = -math.inf
     expires: float = -math.inf
     notified: int | None = None
@@ -69,6 +78,7 @@ class _Entry:
     amounts: dict[int, int] = field(default_factory=dict)
     run_start: int | None = None
     run_has_notified: bool = False
+    is_lapsing: bool = False
     reference: tuple[Value, ...] | None = None
     deadline: float = -math.inf
     pending_silence: OracleAlert | None = None
@@ -79,7 +89,10 @@ class _Entry:
 
 @dataclass
 class _Subscriber:
-    """A subscription with its state. ``is_starting`` and ``is_resuming`` last until the next time is given."""
+    """A subscription with its state. ``is_starting`` and ``is_resuming`` last until the next time is given.
+
+    ``sent`` has the times of the newest alerts under a cap, until the clock reaches ``sent_expires``.
+    """
 
     subscription: Subscription
     policy: AlertPolicy
@@ -88,6 +101,8 @@ class _Subscriber:
     is_starting: bool = True
     is_resuming: bool = False
     recipients: dict[tuple[Key, AlertStatus], Subscription] = field(default_factory=dict)
+    sent: list[float] = field(default_factory=list)
+    sent_expires: float = -math.inf
     late: int = 0
     late_before: int = 0
     unrelated: int = 0
@@ -102,10 +117,14 @@ class _Subscriber:
 
 
 class AlertOracle:
-    """Subscriptions with policies, and what they remember."""
+    """Subscriptions with policies, and what they remember.
+
+    ``now`` is the time at which events are processed. It follows the clock, and a job's is ahead of that.
+    """
 
     def __init__(self, grace: int = DEFAULT_GRACE) -> None:
         self.clock: float = -math.inf
+        self.now: float = -math.inf
         self._grace = grace
         self._subscribers: dict[str, _Subscriber] = {}
 
@@ -124,7 +143,7 @@ class AlertOracle:
         expected = set(own.expected_keys())
         for key, entry in list(own.entries.items()):
             if subscription.paused or is_renewed or (start is not None and entry.newest < start):
-                entry.run_start = None
+                entry.run_start, entry.is_lapsing = None, False
             if entry.is_expected and key not in expected and entry.newest == -math.inf:
                 del own.entries[key]
             entry.is_expected &= key in expected and not is_renewed
@@ -157,25 +176,32 @@ class AlertOracle:
             own.is_resuming = True
         self.start_deadlines(time)
 
-    def process(self, event: Event, origin: object = None, time: int | None = None) -> list[OracleAlert]:
-        """Return an event's alerts, by id. ``time`` replaces the event's own, except for validity periods."""
+    def process(
+        self, event: Event, origin: object = None, time: int | None = None, is_jobs_time: bool = False
+    ) -> list[OracleAlert]:
+        """Return an event's alerts, by id. ``time`` replaces the event's own, except for validity periods.
+
+        ``is_jobs_time`` tells that it stands in for an unusable timestamp.
+        """
         time = event.time if time is None else time
         assert time is not None
         self.start_deadlines(time)
         for own in self._subscribers.values():
             own.recipients.clear()
-        return [
-            alert for _, own in sorted(self._subscribers.items()) for alert in self._apply(own, event, origin, time)
-        ]
+        subscribers, given = sorted(self._subscribers.items()), _Time(time, is_jobs_time)
+        return [alert for _, own in subscribers for alert in self._apply(own, event, origin, given)]
 
     def advance(self, clock: int) -> list[OracleAlert]:
-        """Move the clock forward, and return the silences that are due, by deadline."""
+        """Move the clock forward, and return the silences and the ends of lapsed runs that are due, by deadline."""
         self.start_deadlines(clock)
         self.clock = max(self.clock, clock)
+        self.now = max(self.now, clock)
         due = []
         for own in self._subscribers.values():
             end = own.subscription.not_after
             for key, entry in list(own.entries.items()):
+                if entry.is_lapsing and entry.deadline <= self.clock:
+                    due += [(entry.deadline, alert) for alert in self._lapse(own, key, entry)]
                 deadline = own.deadline(entry)
                 if entry.pending_silence is not None and deadline <= self.clock and not own.subscription.paused:
                     if end is None or deadline <= end:
@@ -213,14 +239,17 @@ class AlertOracle:
         """Return how many matches a policy has ignored because they lack the key or a usable number."""
         return self._subscribers[id_].ignored
 
-    def warnings(self, id_: str) -> list[str]:
-        """Describe a subscription's late and ignored events, and its runs that unrelated events have ended."""
-        own = self._subscribers[id_]
-        late = [describe_late_events(own.late, own.late_before, bool(own.policy.within))] if own.late else []
-        ignored = [describe_ignored_events(own.ignored, own.policy)] if own.ignored else []
-        return late + ignored + ([describe_unrelated_ends(own.unrelated)] if own.unrelated else [])
+    def lapsed_runs(self, id_: str) -> int:
+        """Return how many runs of a subscription have lapsed."""
+        return self._subscribers[id_].unrelated
 
-    def _apply(self, own: _Subscriber, event: Event, origin: object, time: int) -> Iterator[OracleAlert]:
+    def warnings(self, id_: str) -> list[str]:
+        """Describe a subscription's late and ignored events."""
+        own = self._subscribers[id_]
+        late = [describe_late_events(own.late, own.late_before, bool(own.policy.window))] if own.late else []
+        return late + ([describe_ignored_events(own.ignored, own.policy)] if own.ignored else [])
+
+    def _apply(self, own: _Subscriber, event: Event, origin: object, given: _Time) -> Iterator[OracleAlert]:
         subscription, policy = own.subscription, own.policy
         if not in_scope(subscription, event):
             return
@@ -229,26 +258,28 @@ class AlertOracle:
             return
         points = match_subscription(subscription, event)
         if points is None:
-            if self._end_run(own, key, event, time):
-                yield OracleAlert(subscription.id, "resolved", key, 0, origin)
+            yield from self._end_run(own, OracleAlert(subscription.id, "resolved", key, 0, origin), event, given)
             return
-        read = policy.distinct or policy.changed or policy.sum
         values = _read_values(policy, event)
-        lacks_amount = policy.sum and not (all(key) and read_amount(values or ()))
-        if lacks_amount or values is None or (policy.by and values and single_number(values) is None):
+        if (policy.distinct or policy.changed) and values == ():
+            return
+        if values is None or not self._is_usable(own, key, values):
             own.ignored += 1
             return
-        if read and not values:
-            return
         entry = own.entries[key] = self._find(own, key) or _Entry()
+        given = given.of_key(entry)
+        time = given.value
         if (policy.on_change or policy.changed) and self._is_late(own, entry, time):
             return
         if (policy.sum or policy.keep_window) and self._precedes_window(own, entry, time):
             return
+        if self._has_lapsed(entry, given):
+            yield from self._lapse(own, key, entry)
+        entry.is_lapsing = False
         alert = OracleAlert(subscription.id, "firing", key, points, origin)
         if policy.silence:
-            yield from self._break_silence(own, entry, alert, time)
-        elif _is_due(policy, entry, values, time) and not _cools_down(policy, entry, time):
+            yield from self._break_silence(own, entry, alert, given)
+        elif _is_due(policy, entry, values, time) and not _cools_down(policy, entry, time) and self._admit(own, time):
             own.recipients[key, "firing"] = subscription
             reference = None if entry.reference is None else value_set(entry.reference)
             yield alert._replace(reference=reference, total=sum(entry.amounts.values()) * UNIT if policy.sum else None)
@@ -260,25 +291,81 @@ class AlertOracle:
             entry.version = subscription
         self._touch(policy, entry, time)
 
-    def _end_run(self, own: _Subscriber, key: Key, event: Event, time: int) -> bool:
-        """Apply an event that does not match, and return whether to report ``resolved``."""
-        if (entry := self._find(own, key)) is None or entry.run_start is None:
+    def _is_usable(self, own: _Subscriber, key: Key, values: tuple[Value, ...]) -> bool:
+        """Return whether a match has its key and number. An incomplete key counts if a silence awaits it by name."""
+        policy, entry = own.policy, self._find(own, key)
+        is_awaited = entry is not None and (entry.pending_silence is not None or entry.is_silent)
+        if policy.needs_key and not all(key) and not is_awaited:
             return False
-        if (own.until is not None and match_subscription(own.until, event) is None) or self._is_late(own, entry, time):
-            return False
-        if own.until is None and not compared_attributes(own.subscription.expression) <= event.attributes.keys():
-            own.unrelated += 1
-        entry.run_start = None
-        own.recipients[key, "resolved"] = entry.version or own.subscription
-        self._touch(own.policy, entry, time)
-        return entry.run_has_notified and own.policy.resolved
+        return bool(read_amount(values)) if policy.sum else not policy.by or single_number(values) is not None
 
-    def _break_silence(self, own: _Subscriber, entry: _Entry, match: OracleAlert, time: int) -> Iterator[OracleAlert]:
-        deadline = time + own.policy.silence
+    def _admit(self, own: _Subscriber, time: int) -> bool:
+        """Return whether the cap has room for an alert, and take it if so."""
+        policy, moment = own.policy, max(time, self.clock)
+        if not policy.at_most:
+            return True
+        if own.sent_expires <= self.clock:
+            own.sent = []
+        if sum(sent > moment - policy.within for sent in own.sent) >= policy.at_most:
+            return False
+        own.sent = sorted([*own.sent, moment])[-policy.at_most :]
+        own.sent_expires = max(own.sent_expires, max(time, self.now) + policy.within + policy.longest + RETENTION)
+        return True
+
+    def _end_run(self, own: _Subscriber, end: OracleAlert, event: Event, given: _Time) -> Iterator[OracleAlert]:
+        """Apply an event that does not match. ``end`` is the alert if it ends a run at once."""
+        if (entry := self._find(own, end.key)) is None or entry.run_start is None:
+            return
+        given = given.of_key(entry)
+        if own.until is not None and match_subscription(own.until, event) is None:
+            return
+        if self._is_late(own, entry, given.value):
+            return
+        needed = needed_attributes(own.subscription.expression) if own.until is None else set()
+        if self._has_lapsed(entry, given):
+            yield from self._lapse(own, end.key, entry)
+        elif all(has_attribute(event, name) for name in needed):
+            self._touch(own.policy, entry, given.value)
+            yield from _close_run(own, entry, end)
+        elif not entry.is_lapsing:
+            entry.is_lapsing = True
+            entry.deadline = max(entry.deadline, self._note_arrival(entry, given) + LAPSE)
+            entry.expires = max(entry.expires, entry.deadline + own.policy.longest + RETENTION)
+
+    def _has_lapsed(self, entry: _Entry, time: _Time) -> bool:
+        return entry.is_lapsing and self._earliest_arrival(entry, time) >= entry.deadline
+
+    def _lapse(self, own: _Subscriber, key: Key, entry: _Entry) -> list[OracleAlert]:
+        own.unrelated += 1
+        alerts = _close_run(own, entry, OracleAlert(own.subscription.id, "resolved", key, 0, None))
+        end = own.subscription.not_after
+        return alerts if end is None or entry.deadline <= end else []
+
+    def _earliest_arrival(self, entry: _Entry, time: _Time) -> float:
+        """Return the moment of the clock before which an event cannot have been sent, judging by its key's lag."""
+        if time.is_jobs or entry.lag is None:
+            return -math.inf
+        return time.value + min(entry.lag, max(self.now - time.value, 0))
+
+    def _note_arrival(self, entry: _Entry, time: _Time) -> int:
+        """Return the moment from which an event's deadline counts, and remember how far its timestamp is behind."""
+        arrival = self._earliest_arrival(entry, time)
+        if arrival < max(self.clock, time.value):  # the lag is unknown, or has grown
+            arrival = max(self.now, time.value)
+        lag = int(arrival) - time.value
+        entry.lag = None if time.is_jobs else lag if lag > self._grace else 0
+        return int(arrival)
+
+    def _break_silence(self, own: _Subscriber, entry: _Entry, match: OracleAlert, time: _Time) -> Iterator[OracleAlert]:
+        earliest: float = time.value
+        latest = time.value
+        if time.value >= entry.newest:
+            earliest, latest = self._earliest_arrival(entry, time), self._note_arrival(entry, time)
+        deadline = latest + own.policy.silence
         if entry.is_silent and deadline <= self.clock:
             own.late, own.late_before = own.late + 1, int(self.clock)
             return
-        if entry.pending_silence is not None and time >= own.deadline(entry):
+        if entry.pending_silence is not None and earliest >= own.deadline(entry):
             entry.is_silent = True
             own.recipients[match.key, "silent"] = entry.version or own.subscription
             yield entry.pending_silence
@@ -303,7 +390,7 @@ class AlertOracle:
 
     def _touch(self, policy: AlertPolicy, entry: _Entry, time: int) -> None:
         entry.newest = max(entry.newest, time)
-        entry.expires = max(entry.expires, max(time, self.clock) + policy.longest + RETENTION)
+        entry.expires = max(entry.expires, max(time, self.now) + policy.longest + RETENTION)
 
     def _find(self, own: _Subscriber, key: Key) -> _Entry | None:
         """Return a key's entry, unless it has expired."""
@@ -319,6 +406,12 @@ class AlertOracle:
 def value_set(values: tuple[Value, ...] | list[Value]) -> frozenset[object]:
     """Return an attribute's values in a form that is equal for equal sets. All NaNs count as one value."""
     return frozenset(value_key(value) if value == value else "nan" for value in values)
+
+
+def _close_run(own: _Subscriber, entry: _Entry, end: OracleAlert) -> list[OracleAlert]:
+    entry.run_start, entry.is_lapsing = None, False
+    own.recipients[end.key, "resolved"] = entry.version or own.subscription
+    return [end] if entry.run_has_notified and own.policy.resolved else []
 
 
 def _identity(subscription: Subscription, policy: AlertPolicy) -> tuple[AlertPolicy, bytes]:

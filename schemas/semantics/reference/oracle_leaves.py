@@ -52,13 +52,21 @@ from tocsin.schemas.functions.addresses import parse_network
 from tocsin.schemas.functions.analysis import Analysis
 from tocsin.schemas.functions.derived import derived_values
 from tocsin.schemas.functions.geo import contains_point, points_at
-from tocsin.schemas.functions.instants import parse_instant
+from tocsin.schemas.functions.instants import parse_event_time, parse_instant
 from tocsin.schemas.functions.numerals import wide_integers
 from tocsin.schemas.functions.pairs import combine_values
 from tocsin.schemas.functions.patterns import full_match
 from tocsin.schemas.functions.proximity import smallest_gap
 from tocsin.schemas.functions.record_types import is_omitted_type
-from tocsin.schemas.functions.structure import are_distinct, count_items, element_events, fields_at, is_below, items_of
+from tocsin.schemas.functions.structure import (
+    are_distinct,
+    count_items,
+    element_events,
+    fields_at,
+    has_object,
+    is_below,
+    items_of,
+)
 from tocsin.schemas.functions.texts import fold, glob_ignoring_case, glob_regex
 from tocsin.schemas.functions.versions import version_key
 from tocsin.schemas.records import Event
@@ -225,7 +233,7 @@ def _record_holds(leaf: RecordLeaf, event: Event) -> bool:
         case ExplicitNull(attribute):
             return any(item is None for item in items_of(fields_at(event.document(), attribute)))
         case IsObject(attribute):
-            return any(isinstance(item, dict) for item in items_of(fields_at(event.document(), attribute)))
+            return has_object(event.document(), attribute)
         case Compare(left, relation, right):
             values, others = ([value for value, _ in leaf_values(event, side)] for side in (left, right))
             return next(related_values(values, relation, others), None) is not None
@@ -297,7 +305,7 @@ def _folded(text: str, ignore_case: bool) -> str:
 def _inside(value: Value, bounds: Range) -> bool:
     """Return whether a value is in a range. Booleans never are, nor are values of another type than the bounds."""
     if bounds.type == "time":
-        moment = parse_instant(value) if isinstance(value, str) else None
+        moment = parse_event_time(value) if isinstance(value, str) else None
         return moment is not None and _between(moment, bounds, parse_instant)
     given = [b for b in (bounds.gt, bounds.ge, bounds.lt, bounds.le) if b is not None]
     if isinstance(value, bool) or any(isinstance(b, str) != isinstance(value, str) for b in given):

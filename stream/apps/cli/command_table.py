@@ -154,7 +154,7 @@ _add(
     INSPECT_PANEL,
     "tocsin dead-letters --last 20",
     "tocsin dead-letters --follow | jq -r .message",
-    "tocsin dead-letters --destination tenant.acme --new --replay",
+    "tocsin dead-letters --destination tenant.acme --replay",
     name="dead-letters",
 )
 _add(

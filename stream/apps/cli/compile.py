@@ -38,7 +38,7 @@ def compile_kernels(
     Nothing happens if they are cached already, or came with the wheel. For an installation that moves to other
     x86-64 processors, set TOCSIN_PORTABLE=1 both here and where it runs.
     """
-    settings = load(context, config, overrides)
+    settings = load(context, config, overrides, connects=False)
     require_local(export_to, "--export")
     require_local(import_from, "--import")
     if import_from is not None and (engines or export_to is not None):

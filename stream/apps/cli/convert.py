@@ -62,6 +62,9 @@ def convert_sigma(
             help="Apply a rule only if this event field equals its product, category or service. Repeatable.",
         ),
     ] = None,
+    all_events: Annotated[
+        bool, typer.Option("--all-events", help="Apply a rule to every event if nothing ties it to its log source.")
+    ] = False,
     config: ConfigOption = None,
     overrides: SetOption = None,
     scope: ScopeOption = None,
@@ -75,11 +78,11 @@ def convert_sigma(
 
     if scope == "@-" and "-" in paths:
         raise typer.BadParameter("only one input can come from stdin", param_hint="@-")
-    settings = load(context, config, overrides)
+    settings = load(context, config, overrides, connects=False)
     limits, scoped = settings.limits, with_scope({}, read_scope(scope))
     if scoped:
         parse_subscription("true", settings, None, None, scope=scoped["scope"])  # an invalid scope is no rule's fault
-    rules = create_rule_set(pipelines or [], list(map(_split_log_source, log_source or [])), windows)
+    rules = create_rule_set(pipelines or [], list(map(_split_log_source, log_source or [])), windows, all_events)
     from tocsin.schemas.imports.sigma.rule_set import Converted, Skipped
 
     files = list(dict.fromkeys(file for path in paths for file in _find_files(path)))

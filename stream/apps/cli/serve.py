@@ -16,12 +16,13 @@ from tocsin.stream.base.common.latch import Latch
 def serve(
     context: typer.Context,
     host: Annotated[
-        str, typer.Option(metavar="ADDRESS", help="Address to listen on. Any but a loopback address needs a token.")
+        str,
+        typer.Option(metavar="ADDRESS", help="Address to listen on. For any but loopback, give a token."),
     ] = DEFAULT_HOST,
     port: Annotated[int, typer.Option(min=0, max=65535, metavar="N", help="Port; 0 picks a free one.")] = DEFAULT_PORT,
     token_file: Annotated[
         str | None,
-        typer.Option(metavar="FILE", help=f"File with the token that requests must carry. Default: ${TOKEN_VARIABLE}."),
+        typer.Option(metavar="FILE", help=f"File with the API's token. Default: ${TOKEN_VARIABLE}, or a new one."),
     ] = None,
     allow_host: Annotated[
         list[str] | None,
@@ -32,7 +33,7 @@ def serve(
 ) -> None:
     """Serve an HTTP API and a web console for a job, until Ctrl-C.
 
-    Give it the job's settings. The console is at the printed address, and /openapi.json describes the API.
+    Give it the job's settings. The printed link opens the console, and /openapi.json describes the API.
     """
     token = os.environ.get(TOKEN_VARIABLE) if token_file is None else read_text(token_file)
     access = Access(host, port, token and token.strip(), tuple(allow_host or ()))
@@ -47,5 +48,6 @@ def serve(
         for number in (signal.SIGINT, signal.SIGTERM):
             signal.signal(number, lambda *_: stop.set())
         print_message(f"serving the job {settings.job.name} at {server.url}; press Ctrl-C to stop")
+        print_message("\n".join(server.describe_access()))
         while not stop.wait(0.5):
             server.check()

@@ -42,4 +42,4 @@ def settings(
     if markdown:
         typer.echo(PAGE_HEAD + settings_markdown(), nl=False)
     else:
-        typer.echo(settings_toml(load(context, config, overrides)), nl=False)
+        typer.echo(settings_toml(load(context, config, overrides, connects=False)), nl=False)

@@ -130,4 +130,4 @@ def _rates(rates: Rates) -> Iterator[tuple[str, str]]:
     )
     differences = rates.ratification_differences
     verdict = f"{format_count(differences, 'difference')}; see the job's log" if differences else "no difference"
-    yield "ratification", f"{format_count(rates.ratified_pairs, 'pair')} checked since the job started, {verdict}"
+    yield "self-check", f"{format_count(rates.ratified_pairs, 'pair')} checked since the job started, {verdict}"

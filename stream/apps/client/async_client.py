@@ -89,6 +89,7 @@ class AsyncClient:
         return self.sync.settings
 
     subscribe = _on_thread(Client.subscribe)
+    subscribe_many = _on_thread(Client.subscribe_many)
     unsubscribe = _on_thread(Client.unsubscribe)
     pause = _on_thread(Client.pause)
     resume = _on_thread(Client.resume)

@@ -16,6 +16,20 @@ from tocsin.stream.base.config.settings import Settings, load_settings
 ConfigFile = str | os.PathLike[str] | None
 Overrides = Mapping[str, object] | Settings | None
 
+USUAL_FILE = "tocsin.toml"
+
+
+def choose_settings_file(given: ConfigFile) -> Path | None:
+    """Return the given settings file, or else the one in ``TOCSIN_CONFIG``, or None."""
+    file = given or os.environ.get("TOCSIN_CONFIG")
+    return Path(file) if file else None
+
+
+def reject_unnamed_file(remedy: str) -> None:
+    """Raise `TocsinError` if the working folder has a settings file. It is not read, because settings can run code."""
+    if os.access(USUAL_FILE, os.F_OK):  # unlike Path.exists, it does not raise in a forbidden folder
+        raise TocsinError(f"this folder has a {USUAL_FILE}, which is read only if you name it; {remedy}")
+
 
 def load_client_settings(servers: str | None, config: ConfigFile, settings: Overrides) -> Settings:
     """Return the settings. The arguments are those of `tocsin.Client`."""
@@ -36,11 +50,10 @@ def _load(servers: str | None, config: ConfigFile, settings: Overrides) -> Setti
     if not isinstance(servers, str | None):
         raise TypeError(f"bootstrap_servers must be a str, not {type(servers).__name__}; pass settings as settings=")
     given = {**(settings or {}), **({} if servers is None else {"kafka.bootstrap_servers": servers})}
-    file = config or os.environ.get("TOCSIN_CONFIG")
     overrides = [f"{name}={_spell(value)}" for name, value in given.items()]
     # Not a Python warning, which an application can turn into an error.
     return load_settings(
-        Path(file) if file else None, overrides, warn=logging.getLogger("tocsin").warning, is_client=True
+        choose_settings_file(config), overrides, warn=logging.getLogger("tocsin").warning, is_client=True
     )
 
 

@@ -9,10 +9,12 @@ from tocsin.index.api.results import Incident, Subscription
 from tocsin.schemas.records import Notification
 from tocsin.stream.apps.client.closeable import Closeable
 from tocsin.stream.apps.client.connection import Connection
+from tocsin.stream.apps.client.editing import Editing
 from tocsin.stream.apps.client.reading.dead_letters import Selection
 from tocsin.stream.apps.client.reading.notification_filter import NotificationFilter
 from tocsin.stream.apps.client.reading.streams import Stream, StreamOptions
 from tocsin.stream.apps.client.results import DeadLetter, Receipt, Replacement, Replay
+from tocsin.stream.apps.client.writing.bulk import Rejections
 from tocsin.stream.apps.client.writing.events import EventRecord
 from tocsin.stream.apps.client.writing.replacement import NewSet
 from tocsin.stream.monitoring.counts.store import AlertCount, MatchCount
@@ -26,9 +28,18 @@ class Gateway(Closeable):
     def connection(self) -> Connection:
         """The Kafka clients."""
 
+    @property
+    @abstractmethod
+    def editing(self) -> Editing:
+        """The changes that look at the present version first."""
+
     @abstractmethod
     def write(self, key: bytes, value: bytes | None, wait_seconds: float | None) -> Receipt:
         """Write a subscription record or a tombstone, and wait for the job unless told None."""
+
+    @abstractmethod
+    def write_many(self, values: Mapping[bytes, bytes], wait_seconds: float | None) -> Rejections:
+        """Write subscription records by key while the result is iterated, and wait for the job unless told None."""
 
     @abstractmethod
     def set_paused(self, id_: str, paused: bool, wait: bool, seconds: float) -> Receipt:
@@ -85,5 +96,5 @@ class Gateway(Closeable):
         """Return the latest rejected records, oldest first."""
 
     @abstractmethod
-    def replay(self, letters: Iterable[DeadLetter]) -> Replay:
-        """Send rejected records again."""
+    def replay(self, letters: Sequence[DeadLetter], again: bool) -> Replay:
+        """Send rejected records back, and those that were replayed before only if told to."""

@@ -16,22 +16,25 @@ from tocsin.schemas.errors import TocsinError, ValidationError
 from tocsin.schemas.records import Notification
 from tocsin.schemas.values import to_utf8
 from tocsin.stream.apps.client.connection import Connection
+from tocsin.stream.apps.client.editing import Editing
 from tocsin.stream.apps.client.gateway import Gateway
 from tocsin.stream.apps.client.job_check import check_job, check_output_topic, require_topic
 from tocsin.stream.apps.client.lookup.catalog import Catalog
-from tocsin.stream.apps.client.pausing import Pausing
 from tocsin.stream.apps.client.reading.dead_letters import Selection
 from tocsin.stream.apps.client.reading.group_reader import GroupReader
 from tocsin.stream.apps.client.reading.incidents import Incidents
 from tocsin.stream.apps.client.reading.notification_filter import NotificationFilter
 from tocsin.stream.apps.client.reading.reader import TopicReader, read_topic
 from tocsin.stream.apps.client.reading.streams import Stream, StreamOptions, decode_matches, read_as_json
-from tocsin.stream.apps.client.replaying.replay import replay
+from tocsin.stream.apps.client.replaying.replay_marks import replay
 from tocsin.stream.apps.client.results import DeadLetter, Receipt, Replacement, Replay
 from tocsin.stream.apps.client.writing import replacement
 from tocsin.stream.apps.client.writing.acceptance import Acceptance, Outcomes
+from tocsin.stream.apps.client.writing.bulk import Rejections, write_many
+from tocsin.stream.apps.client.writing.encoding import require_writable_events
 from tocsin.stream.apps.client.writing.event_sender import EventSender
 from tocsin.stream.apps.client.writing.events import EventRecord, at_position
+from tocsin.stream.apps.client.writing.removal import RemovalSender, usual_receipt
 from tocsin.stream.apps.client.writing.sender import Sender
 from tocsin.stream.base.common import deadline
 from tocsin.stream.base.config.query_names import alert_topic_of
@@ -50,12 +53,16 @@ class KafkaGateway(Gateway):
         self._connection = Connection(settings)
         self._catalog = Catalog(self._connection)
         self._outcomes = Outcomes(self._connection)
-        self._pausing = Pausing(self._connection, self._catalog, self._outcomes)
+        self._editing = Editing(self._connection, self._catalog, self._outcomes)
         self._incidents = Incidents(settings)
 
     @property
     def connection(self) -> Connection:
         return self._connection
+
+    @property
+    def editing(self) -> Editing:
+        return self._editing
 
     def close(self) -> None:
         self._catalog.close()
@@ -63,16 +70,23 @@ class KafkaGateway(Gateway):
         self._connection.close()
 
     def write(self, key: bytes, value: bytes | None, wait_seconds: float | None) -> Receipt:
-        sender = self._sender(self._settings.topics.subscriptions)
-        if wait_seconds is None:
-            return _send(sender, key, value)
-        acceptance = Acceptance(self._connection, self._outcomes)
-        receipt = _send(sender, key, value)
-        acceptance.confirm(key, receipt, wait_seconds)
+        connection, topic = self._connection, self._settings.topics.subscriptions
+        connection.ensure_topic(topic)
+        acceptance = None if wait_seconds is None else Acceptance(connection, self._outcomes)
+        if value is None:
+            offsets = RemovalSender(connection).remove(key)
+            receipt = usual_receipt(topic, key, offsets)
+        else:
+            offsets, receipt = {}, _send(Sender(self._settings, topic, connection), key, value)
+        if acceptance is not None and wait_seconds is not None:
+            acceptance.confirm(key, receipt, wait_seconds, offsets)
         return receipt
 
+    def write_many(self, values: Mapping[bytes, bytes], wait_seconds: float | None) -> Rejections:
+        return write_many(self._connection, values, wait_seconds)
+
     def set_paused(self, id_: str, paused: bool, wait: bool, seconds: float) -> Receipt:
-        return self._pausing.set_paused(id_, paused, wait, seconds)
+        return self._editing.set_paused(id_, paused, wait, seconds)
 
     def replace(self, new: replacement.NewSet, wait_seconds: float | None) -> Replacement:
         return replacement.replace(self._connection, self._catalog, new, wait_seconds)
@@ -105,9 +119,11 @@ class KafkaGateway(Gateway):
         return self._counted(top_matches(self._settings, limit))
 
     def publish(self, record: EventRecord) -> Receipt:
-        return _send(self._sender(self._settings.topics.event_topics[0]), record.key, record.value, **record.options)
+        require_writable_events(self._settings)
+        return _send(EventSender(self._settings, self._connection), record.key, record.value, **record.options)
 
     def publish_many(self, records: Iterator[EventRecord]) -> int:
+        require_writable_events(self._settings)
         position = 0
         with EventSender(self._settings, self._connection) as sender:
             try:
@@ -147,11 +163,8 @@ class KafkaGateway(Gateway):
             require_topic(self._connection, topic, "topics.dead_letters")
         return selection.latest(read_topic(self._connection, topic), last)
 
-    def replay(self, letters: Iterable[DeadLetter]) -> Replay:
-        return replay(self._connection, letters)
-
-    def _sender(self, topic: str) -> Sender:
-        return Sender(self._settings, topic, self._connection)
+    def replay(self, letters: Sequence[DeadLetter], again: bool) -> Replay:
+        return replay(self._connection, letters, again)
 
     def _counted(self, counts: Counts | None) -> Counts:
         if counts is None:

@@ -10,6 +10,7 @@ from tocsin.schemas.json_result import JsonResult
 SUPERSEDED = "the id has a newer record"
 GONE = "it is no longer in the topic"
 REPEATED = "it repeats an earlier dead letter"
+REPLAYED = "an earlier replay has dealt with it"
 """The reasons for which a replay skips a dead letter that nobody needs any more."""
 
 
@@ -96,7 +97,7 @@ class Replay(msgspec.Struct, JsonResult, frozen=True):
     @property
     def failed(self) -> list[tuple[DeadLetter, str]]:
         """The skipped letters that are still undelivered: all but repetitions and outdated subscriptions."""
-        return [(letter, why) for letter, why in self.skipped if why not in (SUPERSEDED, GONE, REPEATED)]
+        return [(letter, why) for letter, why in self.skipped if why not in (SUPERSEDED, GONE, REPEATED, REPLAYED)]
 
 
 class Replacement(msgspec.Struct, JsonResult, frozen=True, omit_defaults=True):

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+import sys
 from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
@@ -13,6 +14,7 @@ from pyspark.sql import functions as sf
 from pyspark.sql import types as st
 
 from tocsin.index.api.column_types import SPARK_SHAPES
+from tocsin.index.api.narrowing import ALL_FIELDS, ReadFields
 from tocsin.index.events.event_block import NO_TIME
 from tocsin.schemas.errors import TocsinError
 from tocsin.stream.apps.dataframes.spark_compat import error_condition, without_trailing_zeros
@@ -34,23 +36,25 @@ _DOUBLE_DIGITS = 15
 """A double holds every integer with this many digits."""
 
 
-def event_json(events: DataFrame, json: str | Column | None, columns: Sequence[str] | None) -> Column:
-    """Return a binary column with each event as JSON. The arguments are those of `tocsin.spark.match`."""
-    if json is not None:
-        if columns is not None:
-            raise TocsinError("json and columns both select the event; pass only one of them")
-        return _typed(events, json, "json", ("string", "binary"), "convert it with to_json").cast("binary")
-    if isinstance(columns, str):
-        raise TypeError(f"columns must be a list of names, such as [{columns!r}]")
+def event_text(events: DataFrame, json: str | Column) -> Column:
+    """Return the column that holds each event as JSON, as a binary one."""
+    return _typed(events, json, "json", ("string", "binary"), "convert it with to_json").cast("binary")
+
+
+def event_json(events: DataFrame, schema: st.StructType, fields: ReadFields) -> Column:
+    """Return a binary column with the JSON of the chosen ``fields`` of an `event_schema`."""
     with _unambiguous_names():
-        text = sf.to_json(_json_struct(event_schema(events, columns), named_column), JSON_OPTIONS).cast("binary")
+        text = sf.to_json(_json_struct(schema, named_column, fields), JSON_OPTIONS).cast("binary")
         _ = events.select(text).schema  # Spark Connect would otherwise resolve the names only when the query runs
     return text
 
 
 def event_schema(events: DataFrame, columns: Sequence[str] | None) -> st.StructType:
     """Return the columns that form the event, under the names that filters see."""
-    return events.schema if columns is None else events.select(*map(named_column, dict.fromkeys(columns))).schema
+    if isinstance(columns, str):
+        raise TypeError(f"columns must be a list of names, such as [{columns!r}]")
+    with _unambiguous_names():
+        return events.schema if columns is None else events.select(*map(named_column, dict.fromkeys(columns))).schema
 
 
 def require_distinct(names: Sequence[str], owner: str) -> None:
@@ -102,24 +106,25 @@ def named_column(name: str) -> Column:
     return sf.col(f"`{name.replace('`', '``')}`")
 
 
-def _json_struct(kind: st.StructType, column: Callable[[str], Column]) -> Column:
+def _json_struct(kind: st.StructType, column: Callable[[str], Column], fields: ReadFields) -> Column:
     require_distinct(kind.names, "the events")
-    return sf.struct(*(_json_value(column(field.name), field.dataType).alias(field.name) for field in kind.fields))
+    kept = fields.choose(tuple(kind.names)).items()
+    return sf.struct(*(_json_value(column(name), kind[name].dataType, own).alias(name) for name, own in kept))
 
 
-def _json_value(value: Column, kind: st.DataType) -> Column:
-    """Prepare a value for ``to_json``, at any depth.
+def _json_value(value: Column, kind: st.DataType, fields: ReadFields = ALL_FIELDS) -> Column:
+    """Prepare the chosen ``fields`` of a value for ``to_json``, at any depth.
 
-    That would write NaN, infinities and intervals as strings, whole decimals with a fraction of zeros, and the keys of
-    maps in their internal form, such as day numbers. It would fail the query for a geometry.
+    That would write NaN, infinities and intervals as strings, all bytes as Base64, whole decimals with a fraction of
+    zeros, and the keys of maps in their internal form, such as day numbers. It would fail the query for a geometry.
     """
-    if _is_plain(kind):
+    if _is_plain(kind) and (fields.is_whole or not _has_selectable_fields(kind)):
         return value
     match kind:
         case st.StructType():
-            return sf.when(value.isNotNull(), _json_struct(kind, value.getField))
+            return sf.when(value.isNotNull(), _json_struct(kind, value.getField, fields))
         case st.ArrayType():
-            return sf.transform(value, lambda element: _json_value(element, kind.elementType))
+            return sf.transform(value, lambda element: _json_value(element, kind.elementType, fields))
         case st.MapType():
             if not isinstance(kind.keyType, _PLAIN_KEYS):
                 value = sf.transform_keys(value, lambda key, _: _json_text(_json_value(key, kind.keyType)))
@@ -138,7 +143,17 @@ def _json_value(value: Column, kind: st.DataType) -> Column:
             )
             milliseconds = sf.round(((hours * 60 + minutes) * 60 + seconds) * 1000, 3)
             return _calendar_interval(value, years * 12 + months, days, milliseconds)
-    return sf.when(sf.abs(value) < math.inf, value)  # in Spark, NaN is greater than infinity
+        case st.BinaryType():
+            is_text = sf.encode(_lossy_text(value), "UTF-8") == value
+            return sf.when(is_text, value.cast("string")).otherwise(sf.translate(sf.base64(value), "\r\n", ""))
+    # As text, a 32-bit float keeps its shortest digits. In Spark, NaN is greater than infinity.
+    number = value.cast("string").cast("double") if isinstance(kind, st.FloatType) else value
+    return sf.when(sf.abs(value) < math.inf, number).when(~sf.isnan(value), sf.signum(value) * sys.float_info.max)
+
+
+def _lossy_text(raw: Column) -> Column:
+    """Decode bytes with U+FFFD for invalid ones. ``decode`` fails the query in Spark 4, and Spark 3 has no test."""
+    return sf.regexp_replace(raw.cast("string"), r"\A", "")
 
 
 def _calendar_interval(value: Column, months: Column, days: Column, milliseconds: Column) -> Column:
@@ -149,6 +164,13 @@ def _calendar_interval(value: Column, months: Column, days: Column, milliseconds
 def _json_text(key: Column) -> Column:
     """Return the text that a key would have as a value."""
     return sf.get_json_object(sf.to_json(sf.struct(key.alias("key")), JSON_OPTIONS), "$.key")
+
+
+def _has_selectable_fields(kind: st.DataType) -> bool:
+    """Spark cannot select one of two fields whose names differ only in case."""
+    if isinstance(kind, st.ArrayType):
+        return _has_selectable_fields(kind.elementType)
+    return isinstance(kind, st.StructType) and len(set(map(str.lower, kind.names))) == len(kind)
 
 
 def _is_plain(kind: st.DataType) -> bool:
@@ -162,4 +184,4 @@ def _is_plain(kind: st.DataType) -> bool:
         case st.DecimalType():
             return kind.scale == 0 or kind.precision - kind.scale <= _DOUBLE_DIGITS
     is_recent = kind.typeName() in (_CALENDAR_INTERVAL, *SPARK_SHAPES)
-    return not is_recent and not isinstance(kind, (st.FloatType, st.DoubleType, *_INTERVALS))
+    return not is_recent and not isinstance(kind, (st.FloatType, st.DoubleType, st.BinaryType, *_INTERVALS))

@@ -16,7 +16,9 @@ import msgspec
 from tocsin.index.api.matcher import Matcher
 from tocsin.index.api.packing import pack, unpack
 from tocsin.index.api.persistence import IndexLoader
+from tocsin.index.api.read_paths import paths_of_snapshot, whole_paths
 from tocsin.index.api.suspect_columns import Suspect, describe_misread
+from tocsin.index.events.projection import Projection
 from tocsin.index.search.reader import Snapshot
 from tocsin.index.segments.manifest import latest
 from tocsin.index.segments.storage.directory import ALERT_STATE, AnyPath, IndexDirectory
@@ -48,6 +50,8 @@ class IndexSource:
         The number of subscriptions that had an alert policy when the source was created.
     misread
         The warnings about the columns that the subscriptions misread at that time.
+    read
+        The paths that a copy's subscriptions read. A directory can get subscriptions that read any other.
     """
 
     name: str
@@ -55,22 +59,23 @@ class IndexSource:
     is_artifact: bool = False
     policies: int = 0
     misread: Sequence[str] = field(default=(), compare=False)
+    read: Projection = field(default_factory=lambda: whole_paths([""]), compare=False, repr=False)
 
     @classmethod
     def of(cls, subscriptions: Matcher | AnyPath, suspects: Sequence[Suspect] = ()) -> IndexSource:
         """Copy a matcher, or check a directory so that a wrong one fails on the driver."""
         if isinstance(subscriptions, Matcher):
-            policies, misread = 0, list[str]()
+            policies, misread, read = 0, list[str](), Projection()
 
             def save(folder: AnyPath) -> None:
-                nonlocal policies
+                nonlocal policies, misread, read
                 subscriptions.save(folder)
                 policies = _count_policies(folder)
-                if suspects:
-                    misread.extend(describe_misread(suspects, IndexLoader(folder).read_segments()))
+                saved = IndexLoader(folder).load().snapshot()  # another thread can have changed the matcher since
+                misread, read = describe_misread(suspects, saved), paths_of_snapshot(saved)
 
             files = {name: content for name, content in pack(save).items() if not name.endswith(ALERT_STATE)}
-            return cls(uuid.uuid4().hex, files, policies=policies, misread=misread)
+            return cls(uuid.uuid4().hex, files, policies=policies, misread=misread, read=read)
         if not isinstance(subscriptions, str | PathLike):
             raise TypeError(
                 f"subscriptions must be a Spark DataFrame, a tocsin.Matcher or an index directory, not "

@@ -11,13 +11,14 @@ from pyspark.sql import functions as sf
 from tocsin.index.api.column_types import spark_suspects
 from tocsin.index.api.conversion import to_top
 from tocsin.index.api.matcher import Matcher
+from tocsin.index.api.narrowing import ReadFields
 from tocsin.index.segments.storage.directory import AnyPath
 from tocsin.schemas.codecs.event_ranking import to_ranking
 from tocsin.schemas.errors import TocsinError
 from tocsin.schemas.functions.texts import analyser
 from tocsin.schemas.limits import DEFAULT_LIMITS, Limits
 from tocsin.stream.apps.dataframes import spark_compat
-from tocsin.stream.apps.dataframes.event_columns import event_json, event_schema, event_seed, event_time
+from tocsin.stream.apps.dataframes.event_columns import event_json, event_schema, event_seed, event_text, event_time
 from tocsin.stream.apps.dataframes.index_source import IndexSource
 from tocsin.stream.apps.dataframes.row_matcher import ERROR, MATCHES, SPARK_RESULT, RowMatcher
 from tocsin.stream.apps.dataframes.subscription_rows import ErrorHandler, build_matcher
@@ -101,7 +102,10 @@ def match(
         if name.lower() in (MATCHES, ERROR):
             raise TocsinError(f"the events already have a column {name!r}, which the result needs; rename it")
     seeds = sf.lit(None).cast("binary") if seed is None else event_seed(events, seed)
-    arguments = event_json(events, json, columns), event_time(events, time), seeds
+    if json is not None and columns is not None:
+        raise TocsinError("json and columns both select the event; pass only one of them")
+    texts = None if json is None else event_text(events, json)
+    schema, times = event_schema(events, columns), event_time(events, time)
     limit, ranking = to_top(top), to_ranking(group_by, group_limit, None)
     if spark_compat.is_dataframe(subscriptions):
         subscriptions = build_matcher(subscriptions, limits, on_error)
@@ -112,8 +116,10 @@ def match(
                 "date; for fixed subscriptions, pass a tocsin.Matcher",
                 stacklevel=2,
             )
-    suspects = spark_suspects(event_schema(events, columns).jsonValue()) if json is None else []
+    suspects = spark_suspects(schema.jsonValue()) if json is None else []
     source = IndexSource.of(subscriptions, suspects)
+    if texts is None:
+        texts = event_json(events, schema, ReadFields(source.read))
     for message in source.misread:
         warnings.warn(message, RuntimeWarning, stacklevel=2)
     if source.policies:
@@ -129,5 +135,5 @@ def match(
     # A column function, unlike mapInArrow, keeps watermarks and leaves the other columns in the JVM. If it were
     # deterministic, the optimizer could copy it into a filter on its result and match every event twice.
     function = spark_compat.struct_udf(version, matcher.match_batches, SPARK_RESULT).asNondeterministic()
-    matched = events.select("*", function(*arguments).alias(_RESULT))
+    matched = events.select("*", function(texts, times, seeds).alias(_RESULT))
     return matched.select("*", f"{_RESULT}.*").drop(_RESULT)

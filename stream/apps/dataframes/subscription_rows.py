@@ -10,7 +10,7 @@ from pyspark.sql import DataFrame
 from pyspark.sql import functions as sf
 
 from tocsin.index.api.matcher import Matcher
-from tocsin.index.api.subscription_records import LABEL_PREFIX, read_fields
+from tocsin.index.api.subscription_records import LABEL_PREFIX
 from tocsin.schemas.errors import TocsinError, ValidationError
 from tocsin.schemas.limits import Limits
 from tocsin.stream.apps.dataframes.event_columns import JSON_OPTIONS, named_column, require_distinct
@@ -54,17 +54,8 @@ class _RowsMatcher(Matcher):
 def build_matcher(subscriptions: DataFrame, limits: Limits, on_error: ErrorHandler | None) -> Matcher:
     """Return a matcher with the valid rows. The arguments and errors are those of `tocsin.spark.match`."""
     _check_columns(subscriptions)
-    matcher, seen = _RowsMatcher(limits, on_error), set[str]()
-    for id_, body in _rows(subscriptions):
-        if id_ and id_ in seen:  # rows have no order, so none of them is the latest
-            raise TocsinError(f"several subscriptions have the id {id_!r:.80}; keep one row for each id")
-        seen.add(id_)
-        try:
-            matcher.add_many([(id_, read_fields(body))])
-        except ValidationError as error:
-            if on_error is None:
-                raise
-            on_error(id_, error)
+    matcher = _RowsMatcher(limits, on_error)
+    matcher.add_many(_rows(subscriptions), on_error=on_error)
     return matcher
 
 
@@ -85,9 +76,13 @@ def _check_columns(subscriptions: DataFrame) -> None:
         )
 
 
-def _rows(subscriptions: DataFrame) -> Iterator[tuple[str, dict[str, Any]]]:
-    """Yield each id, empty if it is null, with its record."""
+def _rows(subscriptions: DataFrame) -> Iterator[dict[str, Any]]:
+    """Yield each record. A null id is empty."""
     body = sf.struct(*(named_column(name) for name in subscriptions.columns if name != "id"))
     records = subscriptions.select(sf.col("id").cast("string"), sf.to_json(body, JSON_OPTIONS).cast("binary"))
+    seen = set[str]()
     for id_, text in collect_rows(records):
-        yield id_ or "", _decode_body(text)
+        if id_ and id_ in seen:  # rows have no order, so none of them is the latest
+            raise TocsinError(f"several subscriptions have the id {id_!r:.80}; keep one row for each id")
+        seen.add(id_)
+        yield {"id": id_ or ""} | _decode_body(text)

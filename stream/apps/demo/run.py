@@ -206,7 +206,8 @@ class _Demo:
             self.display.say(
                 f"each event notifies its top {TOP} matches; give your subscriptions a priority of 5 or more"
             )
-            self.display.say(f"the console is at {server.url}; press Ctrl-C to stop")
+            for line in (*server.describe_access(), "press Ctrl-C to stop"):
+                self.display.say(line)
             replay_flights(settings, load, wait)
 
     def _match(self, broker: Broker, job: JobProcess, traffic: Traffic, alert_count: int, stop: StopFlag) -> None:

@@ -32,7 +32,7 @@ class PolicyPreview(msgspec.Struct, frozen=True):
     keys
         The number of keys with an alert.
     warnings
-        The likely mistakes, such as events that were ignored as late, or runs that unrelated events ended.
+        The likely mistakes, such as events that were ignored as late, or for lack of a key.
     """
 
     events: int
@@ -61,7 +61,8 @@ def preview_policy(
             if times and monotonic() >= deadline:
                 break
             times[at] = time
-            alerts += oracle.process(events[at], time=time)
+            is_jobs_time = time == history.clock + history.grace and time != events[at].time
+            alerts += oracle.process(events[at], time=time, is_jobs_time=is_jobs_time)
     else:
         alerts += oracle.advance(history.clock)
     statuses = Counter(alert.status for alert in alerts)

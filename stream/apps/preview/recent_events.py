@@ -17,15 +17,16 @@ from tocsin.schemas.codecs.notification_codec import NO_TIMESTAMP
 from tocsin.schemas.errors import TocsinError, ValidationError
 from tocsin.schemas.records import Event
 from tocsin.schemas.semantics.reference.alert_oracle import DEFAULT_GRACE
-from tocsin.stream.apps.client.reading.reader import explained_errors, headers_of
+from tocsin.stream.apps.client.reading.reader import explained_errors
 from tocsin.stream.base.config.settings import Settings
 from tocsin.stream.kafka import clients
 from tocsin.stream.kafka.clients import PartitionKey, connect
-from tocsin.stream.kafka.encoding.alert_log import alert_time
-from tocsin.stream.kafka.formats.decoding import Decoding
-from tocsin.stream.kafka.formats.record_headers import ORIGINAL_TIME_HEADER, parse_original_time
-from tocsin.stream.kafka.formats.reference_decoding import decode_record
 from tocsin.stream.kafka.ranges import read_ranges
+from tocsin.stream.records.alert_log import alert_time
+from tocsin.stream.records.decoding import Decoding
+from tocsin.stream.records.messages import headers_of
+from tocsin.stream.records.record_headers import ORIGINAL_TIME_HEADER, parse_original_time
+from tocsin.stream.records.reference_decoding import decode_record
 from tocsin.stream.state.startup.config_checks import event_decoding
 
 POLL_TIMEOUT_SECONDS = 15.0
@@ -57,7 +58,8 @@ class History(NamedTuple):
 class Sample(NamedTuple):
     """Sampled events with their raw bodies and display names. ``refused`` counts the invalid records skipped.
 
-    Tombstones are skipped too, and counted apart. A random sample has no ``history``.
+    Tombstones are skipped too, and counted apart. A random sample has no ``history``. ``first_rejection`` has the
+    place and the reason of a topic's first invalid record.
     """
 
     events: list[Event]
@@ -66,6 +68,7 @@ class Sample(NamedTuple):
     refused: int
     history: History | None = None
     tombstones: int = 0
+    first_rejection: str = ""
 
 
 def sample_of_topic(settings: Settings, size: int) -> Sample:
@@ -165,16 +168,22 @@ def decode_records(
     """Return the valid events, and their records. Tombstones are skipped, unless all records are taken for such."""
     decoding = Decoding("bytes") if are_tombstones else event_decoding(settings)
     sample, valid, tombstones = Sample([], [], [], 0), [], 0
+    rejection = ""
     for record in records:
         topic, headers = record.topic() or "", tuple(headers_of(record))
         value = b"" if are_tombstones else record.value()
+        place = f"{topic}/{record.partition()}/{record.offset()}"
         try:
             event, body = decode_record(decoding, topic, record.key(), value, headers, record.timestamp()[1])
-        except ValidationError:
-            tombstones += decoding.is_tombstone(value)
+        except ValidationError as error:
+            if decoding.of_topic(topic).is_tombstone(value):
+                tombstones += 1
+            elif not rejection:
+                rejection = f"{place} skipped: {error}"
             continue
         sample.events.append(event)
         sample.bodies.append(body)
-        sample.names.append(f"{topic}/{record.partition()}/{record.offset()}")
+        sample.names.append(place)
         valid.append(record)
-    return sample._replace(refused=len(records) - len(valid) - tombstones, tombstones=tombstones), valid
+    refused = len(records) - len(valid) - tombstones
+    return sample._replace(refused=refused, tombstones=tombstones, first_rejection=rejection), valid

@@ -17,14 +17,14 @@ from tocsin.index.tools.verify import Difference, VerificationReport
 from tocsin.schemas.errors import TocsinError, ValidationError
 from tocsin.schemas.semantics.reference.oracle import match_subscription
 from tocsin.schemas.semantics.reference.routing import sees_tombstones
-from tocsin.stream.apps.client.reading.reader import headers_of
 from tocsin.stream.apps.preview.recent_events import Sample, decode_records, read_offsets
 from tocsin.stream.base.config.settings import Settings
-from tocsin.stream.kafka.formats.decoding import Decoding
-from tocsin.stream.kafka.formats.match_task import JobRanking, MatchTask
-from tocsin.stream.kafka.formats.record_headers import COLUMN_TYPE
-from tocsin.stream.kafka.formats.spool import SpoolPlan
+from tocsin.stream.records.decoding import Decoding
+from tocsin.stream.records.messages import headers_of
+from tocsin.stream.records.record_headers import COLUMN_TYPE
 from tocsin.stream.state.startup.config_checks import event_decoding
+from tocsin.stream.tasks.match_task import JobRanking, MatchTask
+from tocsin.stream.tasks.spool import SpoolPlan
 from tocsin.stream.workers.matcher import answer_silently, decode_block, match_block
 from tocsin.stream.workers.probe_events import MatchedProbes, Probe
 from tocsin.stream.workers.ratifier import Answered
@@ -55,7 +55,7 @@ def rematch(settings: Settings, snapshot: Snapshot, at: Position, id_: str | Non
     own = [row for row, record in enumerate(records) if record.offset() == at.offset]
     if not own:
         raise TocsinError(f"there is no record at {at}; check topics.events, and that retention has not deleted it")
-    task = _task(settings, snapshot, at.topic, event_decoding(settings))
+    task = _task(settings, snapshot, at.topic, event_decoding(settings).of_topic(at.topic))
     is_tombstone = settings.job.forwards and task.decoding.is_tombstone(records[own[0]].value())
     sample, _ = decode_records(settings, [records[own[0]]], is_tombstone)
     batch, report = _to_batch(records), VerificationReport(complete=True)

@@ -72,7 +72,7 @@ def make_plan(client: Client, rules: Sequence[Rule], prefix: str, seconds: float
     """
     new = NewSet(client.settings, prefix)
     new.based_on = _await_changes(client, prefix, seconds)
-    present = {one.id: one for one in client.subscriptions(prefix=prefix, limit=None)}
+    present = {one.id: one for one in client.subscriptions(prefix=prefix)}
     changes = []
     for place, subscription, record, _ in rules:
         old = present.pop(subscription.id, None)

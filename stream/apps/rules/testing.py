@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Any
 
@@ -17,6 +18,7 @@ from tocsin.schemas.semantics.lint.absence import describe_shared_key
 from tocsin.schemas.semantics.logic.flat_tree import is_leaf
 from tocsin.schemas.semantics.reference.alert_oracle import AlertOracle, Key, OracleAlert
 from tocsin.schemas.semantics.reference.oracle import match_subscription
+from tocsin.schemas.validation.policy_warnings import describe_ungrouped_alerts
 from tocsin.stream.apps.rules.examples import ExpectedAlert, Step
 from tocsin.stream.apps.rules.files import Rule
 from tocsin.stream.apps.rules.findings import Finding
@@ -37,6 +39,15 @@ def run_examples(rule: Rule, grace: int) -> Iterator[Finding]:
         yield from _run_sequence(subscription, rule, grace)
 
 
+def find_ungrouped_alerts(rules: Sequence[Rule], label: str, limit: int) -> Iterator[Finding]:
+    """Yield a warning for each rule with a policy whose group of ``job.group_by`` has more rules than places."""
+    sizes = Counter(rule.subscription.labels[label] for rule in rules if label in rule.subscription.labels)
+    for rule in rules:
+        labels = rule.subscription.labels
+        if rule.subscription.alert is not None and label in labels and sizes[labels[label]] > limit:
+            yield rule.place.warning(f"job.{describe_ungrouped_alerts(label)}")
+
+
 def _run_sequence(subscription: Subscription, rule: Rule, grace: int) -> Iterator[Finding]:
     assert subscription.alert is not None
     oracle, per = AlertOracle(grace), subscription.alert.per
@@ -47,7 +58,7 @@ def _run_sequence(subscription: Subscription, rule: Rule, grace: int) -> Iterato
         if not _agree(step.alerts, found := list(map(_to_expected, alerts))):
             message = f"expected {_describe_alerts(step.alerts, per)}, but got {_describe_alerts(found, per)}"
             yield step.place.error(message, *_explain_step(subscription, step, oracle))
-        if step.event is not None and not (subscription.alert.on_change or subscription.alert.sum):
+        if step.event is not None and not subscription.alert.needs_key:
             absent = [name for name in per if name not in step.event.attributes]
             if absent and match_subscription(subscription, step.event) is not None:
                 yield step.place.warning(describe_shared_key(absent[0]))

@@ -5,6 +5,7 @@ from __future__ import annotations
 import hmac
 import importlib.util
 import re
+import secrets
 import socket
 from dataclasses import dataclass, field
 from ipaddress import IPv4Address, IPv6Address, ip_address
@@ -38,7 +39,7 @@ class Access:
     host, port
         The address. Port 0 picks a free port.
     token
-        The bearer token that API requests must carry, or None.
+        The bearer token that API requests must carry. On a loopback address, `Credentials` generates one for None.
     names
         Further host names under which clients reach the server, for example through a proxy, each with an
         optional port.
@@ -105,15 +106,31 @@ class Access:
         own = {name.lower().removesuffix(_DEFAULT_PORTS[scheme]) for name in (host, *self.names)}
         return authority in own or (is_same_origin and self._is_listed(_host_name(authority) or ""))
 
-    def allows_credentials(self, authorization: str) -> bool:
-        """Return whether an Authorization header carries the token, if there is one."""
-        scheme, _, given = authorization.partition(" ")
-        return self.token is None or (
-            scheme.lower() == "bearer" and hmac.compare_digest(given.strip().encode(), self.token.encode())
-        )
-
     def _is_listed(self, name: str) -> bool:
         return name in map(_host_name, self.names)
+
+
+class Credentials:
+    """The token of one server, and a code that a browser can exchange for it once.
+
+    A link holds the code instead of the token, because a browser's history keeps every address that was opened.
+    """
+
+    def __init__(self, given: str | None) -> None:
+        self.token = given or secrets.token_hex(16)
+        self.code = None if given else secrets.token_hex(16)
+
+    def allows(self, authorization: str) -> bool:
+        """Return whether an Authorization header carries the token."""
+        scheme, _, given = authorization.partition(" ")
+        return scheme.lower() == "bearer" and hmac.compare_digest(given.strip().encode(), self.token.encode())
+
+    def redeem(self, code: bytes) -> str | None:
+        """Return the token if the code is right and unused."""
+        if self.code is None or not hmac.compare_digest(code, self.code.encode()):
+            return None
+        self.code = None
+        return self.token
 
 
 def _host_name(authority: str) -> str | None:

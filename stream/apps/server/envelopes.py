@@ -1,4 +1,4 @@
-"""Reads the event of a request if it is an envelope of ``connect_json``."""
+"""Reads the event of a request, which may be an envelope of ``connect_json``."""
 
 from __future__ import annotations
 
@@ -11,22 +11,23 @@ from tocsin.schemas.codecs.connect.event_decoder import decode_connect_event
 from tocsin.schemas.codecs.json_event import decode_event
 from tocsin.schemas.records import Event
 from tocsin.stream.base.config.settings import Settings
-from tocsin.stream.kafka.formats.record_headers import is_metadata, replace_metadata
+from tocsin.stream.records.record_headers import is_metadata, replace_metadata
 
 _decode_fields = msgspec.json.Decoder(dict[str, msgspec.Raw]).decode
 
 
-def read_envelope(text: bytes, time: int, settings: Settings) -> Event | None:
-    """Return the event of an envelope, or None for plain fields, which a request can have with every format.
+def read_event(text: bytes, time: int, settings: Settings) -> Event:
+    """Return the event of an envelope or of plain fields, which a request can have with every format.
 
     ``$key``, ``$topic`` and ``$headers`` may stand beside ``schema`` and ``payload``. ``time`` is in microseconds.
     """
-    if settings.events.format != "connect_json":
-        return None
-    text, metadata = _split_metadata(text)
-    if split_envelope(text) is None:
-        return None
-    event = decode_connect_event(text, time, settings.limits)
+    options = time, settings.limits, settings.ignores_ranking
+    if "connect_json" not in settings.events.list_formats(settings.topics.event_topics):
+        return decode_event(text, *options)
+    envelope, metadata = _split_metadata(text)
+    if split_envelope(envelope) is None:
+        return decode_event(text, *options)
+    event = decode_connect_event(envelope, *options)
     if not metadata:
         return event
     added = decode_event(msgspec.json.encode(metadata), time, settings.limits)

@@ -9,10 +9,13 @@ from starlette.datastructures import Headers, MutableHeaders
 from starlette.requests import ClientDisconnect, Request
 from starlette.types import ASGIApp, Message, Receive, Scope, Send
 
-from tocsin.stream.apps.server.access import Access
+from tocsin.stream.apps.server.access import Access, Credentials
 from tocsin.stream.apps.server.wire import RequestError
 
 BODY_SECONDS = 30.0
+
+PUBLIC_PATHS = ("/", "/docs", "/docs/", "/healthz", "/openapi.json", "/sign-in")
+"""Like the console's files, these hold no data, and a browser cannot send a token for them."""
 
 SECURITY_HEADERS = {
     # With Trusted Types, the browser refuses to parse any string as markup, even if a script asks it to.
@@ -28,9 +31,10 @@ SECURITY_HEADERS = {
 class Guard:
     """Rejects foreign hosts and origins, missing tokens, and bodies of more than ``max_bytes``."""
 
-    def __init__(self, app: ASGIApp, access: Access, max_bytes: int) -> None:
+    def __init__(self, app: ASGIApp, access: Access, credentials: Credentials, max_bytes: int) -> None:
         self._app = app
         self._access = access
+        self._credentials = credentials
         self._max_bytes = max_bytes
 
     async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
@@ -59,8 +63,7 @@ class Guard:
         if not self._access.allows_host(host):
             message = f"this server does not answer to the host {host!r:.80}; use its address, or add --allow-host"
             raise RequestError(HTTPStatus.FORBIDDEN, "request.host", message)
-        # The console's files and the API's description hold no data, and a browser cannot send a token for them.
-        is_public = path in ("/", "/docs", "/healthz", "/openapi.json") or path.startswith("/console/")
+        is_public = path in PUBLIC_PATHS or path.startswith("/console/")
         # Browsers send no Origin for an image or a link, but they do tell where the request came from.
         site = headers.get("sec-fetch-site")
         is_embedded = not is_public and site in ("cross-site", "same-site")
@@ -70,7 +73,7 @@ class Guard:
                 "console is behind a proxy, add --allow-host with the proxy's name and port"
             )
             raise RequestError(HTTPStatus.FORBIDDEN, "request.origin", message)
-        if not is_public and not self._access.allows_credentials(headers.get("authorization", "")):
+        if not is_public and not self._credentials.allows(headers.get("authorization", "")):
             message = "the token is missing or wrong; send the header 'Authorization: Bearer TOKEN'"
             raise RequestError(HTTPStatus.UNAUTHORIZED, "request.token", message, {"WWW-Authenticate": "Bearer"})
 

@@ -51,12 +51,13 @@ def stream_notifications(
     backend: BackendParameter,
     chosen: Chosen,
     rate: Annotated[float | None, Query(gt=0, le=100, description="Skip all but this many per second.")] = None,
+    burst: Annotated[int, Query(ge=1, le=1000, description="With rate, let this many pass after a quiet time.")] = 1,
 ) -> Response:
     """Stream new notifications as server-sent events: ``ready`` once, a ``notification`` per match, or an ``error``.
 
-    With a filter, it reads all output topics.
+    With a filter, it reads all output topics. With a rate, ``skipped`` has the count of those that were left out.
     """
-    listener = Listener(chosen.subscription, rate, chosen.prefix, dict(chosen.labels))
+    listener = Listener(chosen, rate, burst)
     backend.feed.add(listener)
     if deadline.has_passed():  # the request may have been abandoned, and then nothing would end the listener
         listener.end(Error("unavailable", "the brokers did not answer in time; connect again"))

@@ -6,7 +6,7 @@ import asyncio
 import math
 import threading
 import time
-from collections.abc import AsyncIterator, Mapping, Sequence
+from collections.abc import AsyncIterator, Sequence
 from http import HTTPStatus
 
 import msgspec
@@ -45,17 +45,18 @@ class Listener:
 
     Parameters
     ----------
-    subscription, prefix, labels
-        The filter, as in `tocsin.Client.notifications`.
+    chosen
+        The filter.
     rate
         The maximum number of notifications per second, above which they are skipped; None for all.
+    burst
+        How many may pass at once after a quiet time, if that is more than one second's worth.
     """
 
-    def __init__(
-        self, subscription: str | None, rate: float | None, prefix: str = "", labels: Mapping[str, str] | None = None
-    ) -> None:
-        self._chosen = NotificationFilter.of(subscription, prefix, labels)
+    def __init__(self, chosen: NotificationFilter, rate: float | None, burst: int = 1) -> None:
+        self._chosen = chosen
         self._rate = rate
+        self._burst = burst
         self._credit, self._credited_at = math.inf, time.monotonic()
         self._lock = threading.Lock()
         self._pending = bytearray(server_event("ready", {}))
@@ -69,9 +70,10 @@ class Listener:
         wanted = (
             list(filter(self._chosen.includes, [*notifications, *routed])) if self._chosen.is_set else notifications
         )
-        if self._rate is not None:
-            wanted = self._thin_out(wanted, self._rate)
-        messages = b"".join(server_event("notification", one) for one in wanted)
+        sent = wanted if self._rate is None else self._thin_out(wanted, self._rate)
+        messages = b"".join(server_event("notification", one) for one in sent)
+        if len(sent) < len(wanted):
+            messages += server_event("skipped", {"count": len(wanted) - len(sent)})
         with self._lock:
             is_behind = len(self._pending) > MAX_PENDING_BYTES
             if not is_behind and not self.has_ended:
@@ -81,9 +83,9 @@ class Listener:
             self.end(Error("stream.slow", message))
 
     def _thin_out(self, notifications: list[Notification], rate: float) -> list[Notification]:
-        """Apply a token bucket that holds one second's worth, and choose evenly among the notifications."""
+        """Apply a token bucket, and choose evenly among the notifications."""
         now = time.monotonic()
-        self._credit = min(self._credit + (now - self._credited_at) * rate, max(rate, 1))
+        self._credit = min(self._credit + (now - self._credited_at) * rate, max(rate, self._burst))
         count = min(int(self._credit), len(notifications))
         self._credit, self._credited_at = self._credit - count, now
         return [notifications[number * len(notifications) // count] for number in range(count)]

@@ -42,6 +42,8 @@ class AlertPolicy(msgspec.Struct, forbid_unknown_fields=True):
         Notifies when this attribute's total in the window ``within`` exceeds ``over``.
     keep_window
         With ``count`` or ``sum``: an alert does not empty the window, so each further match can notify.
+    at_most
+        The most ``firing`` alerts of all keys together in the window ``within``, up to 1,000.
     """
 
     per: list[str] | str | None = None
@@ -62,3 +64,4 @@ class AlertPolicy(msgspec.Struct, forbid_unknown_fields=True):
     sum: str | None = None
     over: float | str | None = None
     keep_window: bool | None = None
+    at_most: int | None = None

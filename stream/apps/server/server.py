@@ -13,7 +13,7 @@ import uvicorn
 
 from tocsin.schemas.errors import TocsinError
 from tocsin.schemas.state_errors import DependencyError
-from tocsin.stream.apps.server.access import Access
+from tocsin.stream.apps.server.access import Access, Credentials
 from tocsin.stream.apps.server.app import create_app
 from tocsin.stream.apps.server.backend import Backend
 from tocsin.stream.base.common import deadline
@@ -112,8 +112,9 @@ class Server:
 
     def __init__(self, settings: Settings, access: Access) -> None:
         self._backend = Backend(settings)
+        self._credentials = Credentials(access.token)
         config = uvicorn.Config(
-            create_app(self._backend, access),
+            create_app(self._backend, access, self._credentials),
             http=_Protocol,
             ws="none",
             lifespan="off",
@@ -128,6 +129,15 @@ class Server:
         host, port = listening.getsockname()[:2]
         self.url = f"http://[{host}]:{port}" if ":" in host else f"http://{host}:{port}"
         self._thread = threading.Thread(target=self._server.run, args=([listening],), name="server", daemon=True)
+
+    def describe_access(self) -> list[str]:
+        """Return the lines that tell the operator how to sign in. A token that was given is never shown."""
+        if (code := self._credentials.code) is None:
+            return [f"the console is at {self.url}"]
+        return [
+            f"the console is at {self.url}/#sign-in={code}",
+            f"that link signs in once; the token for other tabs and the API is {self._credentials.token}",
+        ]
 
     def check(self) -> None:
         """Raise TocsinError if the server has stopped by itself."""

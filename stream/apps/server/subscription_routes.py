@@ -2,6 +2,7 @@
 
 from contextlib import suppress
 from datetime import datetime
+from functools import partial
 from http import HTTPStatus
 from typing import Annotated, Any
 
@@ -10,13 +11,19 @@ from fastapi import APIRouter, Query, Response
 from starlette.convertors import PathConvertor, register_url_convertor
 
 from tocsin.index.api.results import Subscription
+from tocsin.schemas import records
+from tocsin.schemas.codecs.json_codec import decode_subscription
 from tocsin.schemas.codecs.wire_subscription import SubscriptionFields
 from tocsin.schemas.errors import TocsinError, ValidationError
 from tocsin.stream.apps.client.results import Receipt, UpdateReceipt
+from tocsin.stream.apps.client.scope_guard import guard_scope
+from tocsin.stream.apps.client.writing.encoding import check_subscription, require_json
 from tocsin.stream.apps.server.backend import Backend, BackendParameter
 from tocsin.stream.apps.server.policy_schema import AlertPolicy
+from tocsin.stream.apps.server.preconditions import PreconditionsParameter, tag_of
 from tocsin.stream.apps.server.request_rules import TIMEOUT, OptionalTimeout, Route
 from tocsin.stream.apps.server.wire import SCHEMAS, Body, RequestError, decode_body, json_response
+from tocsin.stream.base.config.secrets import redact
 from tocsin.stream.monitoring.counts.store import alert_counts, match_counts
 
 
@@ -42,10 +49,11 @@ class SubscriptionRecord(SubscriptionFields, kw_only=True):
 
 
 class SubscriptionUpdate(SubscriptionRecord, kw_only=True):
-    """A subscription record, or a subscription as the API returns it. ``activity`` is ignored."""
+    """A subscription record, or a subscription as the API returns it. ``activity`` and ``etag`` are ignored."""
 
     id: str | None = None
     activity: Any = None
+    etag: Any = None
 
 
 class SubscriptionPatch(msgspec.Struct, forbid_unknown_fields=True):
@@ -60,8 +68,8 @@ _patch_decoder = msgspec.json.Decoder(SubscriptionPatch)
 class AlertActivity(msgspec.Struct):
     """The keys that a policy remembers, and its alerts, suppressed matches and evicted keys since it was set.
 
-    ``late`` counts the events that were too old, and ``unrelated`` the runs that were ended by an event which lacks an
-    attribute that the filter compares. ``ignored`` counts the matches that lacked the key or the amount of a sum.
+    ``late`` counts the events that were too old, and ``unrelated`` the runs that lapsed after an event which lacks an
+    attribute of the filter. ``ignored`` counts the matches without the key or a usable number.
     """
 
     keys: int = 0
@@ -82,9 +90,13 @@ class Activity(msgspec.Struct):
 
 
 class AcceptedSubscription(Subscription, frozen=True):
-    """A subscription with its filter in canonical form. ``activity`` is null if the server cannot read the counts."""
+    """A subscription with its filter in canonical form. ``activity`` is null if the server cannot read the counts.
+
+    Send ``etag`` in the header If-Match to change only this version.
+    """
 
     activity: Activity | None = None
+    etag: str = ""
 
 
 class SubscriptionPage(msgspec.Struct):
@@ -117,33 +129,76 @@ def list_subscriptions(
 def get_subscription(backend: BackendParameter, id: str, timeout: OptionalTimeout = None) -> Response:
     """Return one subscription."""
     backend.require_brokers(timeout)
-    return json_response(_with_activity(backend, [require_subscription(backend, id)])[0])
+    (found,) = _with_activity(backend, [require_subscription(backend, id)])
+    return json_response(found, headers={"ETag": found.etag})
 
 
 @router.put("/subscription", name="put_subscription_by_query", **SCHEMAS.route(UpdateReceipt, SubscriptionUpdate))
 @router.put("/subscriptions/{id:id}", **SCHEMAS.route(UpdateReceipt, SubscriptionUpdate))
 def put_subscription(
-    backend: BackendParameter, id: str, body: Body, wait: Wait = True, timeout: Timeout = 30
+    backend: BackendParameter,
+    id: str,
+    body: Body,
+    conditions: PreconditionsParameter,
+    wait: Wait = True,
+    timeout: Timeout = 30,
 ) -> Response:
-    """Add a subscription, or replace the one with this id. Returns the record's position in the topic."""
-    return json_response(backend.client.subscribe(id, _record_of(id, body), wait=wait, timeout=timeout))
+    """Add a subscription, or replace the one with this id. Returns the record's position in the topic.
+
+    If the subscription has a scope, repeat that, or remove it with the scope "true".
+    """
+    require_json(backend.settings.subscriptions.format)
+    client, record, warnings = backend.client, _record_of(id, body), list[str]()
+    check_subscription(id, record, backend.settings, warnings.append)
+
+    def guard(accepted: records.Subscription | None = None) -> bytes:
+        nonlocal record
+        if conditions is not None:
+            conditions.check(id, accepted)
+        record = guard_scope(client, id, record, "the field scope", lambda text: warnings.append(redact(text)))
+        return record
+
+    if conditions is None:
+        at: Receipt = client.subscribe(id, guard(), wait=wait, timeout=timeout)
+    else:
+        at = client.editing.edit(id, guard, wait, timeout)
+    return _written(backend, id, record, UpdateReceipt(at.topic, at.partition, at.offset, tuple(warnings)))
 
 
 @router.patch("/subscription", name="patch_subscription_by_query", **SCHEMAS.route(Receipt, SubscriptionPatch))
 @router.patch("/subscriptions/{id:id}", **SCHEMAS.route(Receipt, SubscriptionPatch))
 def patch_subscription(
-    backend: BackendParameter, id: str, body: Body, wait: Wait = True, timeout: Timeout = 30
+    backend: BackendParameter,
+    id: str,
+    body: Body,
+    conditions: PreconditionsParameter,
+    wait: Wait = True,
+    timeout: Timeout = 30,
 ) -> Response:
     """Pause or resume a subscription. This fails rather than undo a concurrent change."""
-    change = backend.client.pause if decode_body(_patch_decoder, body).paused else backend.client.resume
+    paused, editing, record = decode_body(_patch_decoder, body).paused, backend.client.editing, b""
+    require_json(backend.settings.subscriptions.format)
     require_subscription(backend, id)
-    return json_response(change(id, wait=wait, timeout=timeout))
+
+    def change(accepted: records.Subscription | None) -> bytes:
+        nonlocal record
+        if conditions is not None:
+            conditions.check(id, accepted)
+        record = editing.paused_record(id, accepted, paused)
+        return record
+
+    receipt = editing.edit(id, change, wait, timeout)
+    return _written(backend, id, record, receipt)
 
 
 @router.delete("/subscription", name="delete_subscription_by_query", **SCHEMAS.route(Receipt))
 @router.delete("/subscriptions/{id:id}", **SCHEMAS.route(Receipt))
-def delete_subscription(backend: BackendParameter, id: str, wait: Wait = True, timeout: Timeout = 30) -> Response:
+def delete_subscription(
+    backend: BackendParameter, id: str, conditions: PreconditionsParameter, wait: Wait = True, timeout: Timeout = 30
+) -> Response:
     """Remove a subscription. An unknown id is not an error. Returns the tombstone's position in the topic."""
+    if conditions is not None:
+        return json_response(backend.client.editing.edit(id, partial(conditions.check, id), wait, timeout))
     return json_response(backend.client.unsubscribe(id, wait=wait, timeout=timeout))
 
 
@@ -166,6 +221,11 @@ def require_subscription(backend: Backend, id_: str) -> Subscription:
     return found
 
 
+def _written(backend: Backend, id_: str, record: bytes, receipt: Receipt) -> Response:
+    """Return a receipt with the record's own tag. A lookup could already find someone else's change."""
+    return json_response(receipt, headers={"ETag": tag_of(decode_subscription(id_, record, backend.settings.limits))})
+
+
 def _record_of(id_: str, body: bytes) -> bytes:
     """Remove the fields that a lookup adds to a subscription record."""
     try:
@@ -176,7 +236,7 @@ def _record_of(id_: str, body: bytes) -> bytes:
     if given not in (None, id_):
         message = f"the body has the id {given!r:.80}, but the URL has {id_!r:.80}; remove it from the body"
         raise ValidationError("request.invalid", message, "$.id")
-    record = {name: value for name, value in fields.items() if name not in ("id", "activity")}
+    record = {name: value for name, value in fields.items() if name not in ("id", "activity", "etag")}
     return body if len(record) == len(fields) else msgspec.json.encode(record)
 
 
@@ -196,4 +256,7 @@ def _with_activity(backend: Backend, subscriptions: list[Subscription]) -> list[
             found.alert = msgspec.convert(own, AlertActivity, from_attributes=True) if own else AlertActivity()
         return found
 
-    return [AcceptedSubscription(**msgspec.structs.asdict(one), activity=activity(one)) for one in subscriptions]
+    return [
+        AcceptedSubscription(**msgspec.structs.asdict(one), activity=activity(one), etag=tag_of(one))
+        for one in subscriptions
+    ]

@@ -115,10 +115,7 @@ class Job(msgspec.Struct, frozen=True, kw_only=True):
     ] = "match"
     include_event: Annotated[
         bool | Literal["record"],
-        Meta(
-            description="Whether notifications include the event's body. For formats other than json, record "
-            "writes the whole record, and true only its attributes."
-        ),
+        Meta(description="Whether notifications include the event's body, as JSON. record is the same as true."),
     ] = False
     ratify: Annotated[
         bool,
@@ -132,9 +129,9 @@ class Job(msgspec.Struct, frozen=True, kw_only=True):
         Literal["driver", "tasks", "auto"],
         Meta(
             description="Who writes the notifications to Kafka. auto: the driver for small micro-batches, and the "
-            "tasks for large ones."
+            "tasks for large ones, unless they cannot write."
         ),
-    ] = "driver"
+    ] = "auto"
     split_partitions: Annotated[
         bool, Meta(description="Whether several cores may match one partition's events during a backlog.")
     ] = True
@@ -233,9 +230,9 @@ class Job(msgspec.Struct, frozen=True, kw_only=True):
         bool,
         Meta(
             description="Whether a resolved alert omits the key, body and headers of an event that matches neither the "
-            "subscription's filter nor its until."
+            "subscription's filter nor its until, if the subscription has no scope."
         ),
-    ] = False
+    ] = True
     alert_ignore_replay_timestamp: Annotated[
         bool,
         Meta(

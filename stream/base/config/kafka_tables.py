@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Iterable
+from pathlib import Path
 from typing import Annotated, Literal
 
 import msgspec
@@ -159,20 +161,33 @@ class Topics(msgspec.Struct, frozen=True, kw_only=True):
         return f"{self.subscriptions}.{kind}-{re.sub(r'[^A-Za-z0-9._-]', '-', job)}"
 
 
+EventFormat = Literal[
+    "json", "connect_json", "avro", "avro_registry", "avro_container", "protobuf", "protobuf_delimited",
+    "protobuf_registry", "bytes",
+]  # fmt: skip
+
+PLAIN_PROTOBUF = ("protobuf", "protobuf_delimited")
+"""The formats whose schema is a message of a descriptor set."""
+
+
 class Events(msgspec.Struct, frozen=True, kw_only=True):
     """The encoding of events, and where to start reading them."""
 
     format: Annotated[
-        Literal["json", "connect_json", "avro", "avro_registry", "avro_container", "protobuf_registry", "bytes"],
+        EventFormat,
         Meta(
             description="Encoding of events. connect_json is Kafka Connect's JSON with its schema. The *_registry "
             "formats have a schema registry's id in a prefix or a header. avro_container is a whole file with one "
-            "record. bytes leaves the body undecoded, for matching by key, headers and topic."
+            "record. protobuf is a bare message, and protobuf_delimited one after its length. bytes leaves the body "
+            "undecoded, for matching by key, headers and topic."
         ),
     ] = "json"
     schema_file: Annotated[
         Text | None,
-        Meta(description="Avro schema file (.avsc) of the events, for format avro. Unset: the generic event schema."),
+        Meta(
+            description="Schema of the events: an .avsc file for format avro, or a descriptor set for protobuf and "
+            "protobuf_delimited. Unset: Avro's generic event schema."
+        ),
     ] = None
     start: Annotated[
         Text,
@@ -185,6 +200,30 @@ class Events(msgspec.Struct, frozen=True, kw_only=True):
         bool | None,
         Meta(description="Whether an event's own $top and $weights are ignored. Unset: only if job.emit is forward."),
     ] = None
+    message: Annotated[
+        Text | None, Meta(description="Full name of the events' Protobuf message in schema_file, like shop.Order.")
+    ] = None
+    by_topic: Annotated[
+        dict[str, str],
+        Meta(description="TOPIC.format, TOPIC.schema_file and TOPIC.message, for event topics that have their own."),
+    ] = {}
+
+    def of_topic(self, topic: str) -> Events:
+        """Return the settings of one topic. With a format of its own, it inherits no schema and no message."""
+        parts = ((key.rpartition("."), value) for key, value in self.by_topic.items())
+        own: dict[str, str | None] = {name: value for (owner, _, name), value in parts if owner == topic}
+        reset = dict.fromkeys(("schema_file", "message") if "format" in own else ())
+        return msgspec.structs.replace(self, by_topic={}, **(reset | own))
+
+    def list_formats(self, topics: Iterable[str]) -> list[EventFormat]:
+        """Return the distinct formats of some topics, beginning with that of the first."""
+        return list(dict.fromkeys(self.of_topic(topic).format for topic in topics))
+
+    def with_absolute_paths(self) -> Events:
+        """Return settings that name the same schema files from any folder."""
+        paths = {key: str(Path(path).absolute()) for key, path in self.by_topic.items() if key.endswith(".schema_file")}
+        schema_file = self.schema_file and str(Path(self.schema_file).absolute())
+        return msgspec.structs.replace(self, schema_file=schema_file, by_topic=self.by_topic | paths)
 
 
 class Subscriptions(msgspec.Struct, frozen=True, kw_only=True):
@@ -203,14 +242,12 @@ class Subscriptions(msgspec.Struct, frozen=True, kw_only=True):
         ),
     ] = "any"
     open_transaction_seconds: Annotated[
-        float,
+        Annotated[float, Meta(ge=0, le=900)] | None,
         Meta(
-            ge=0,
-            le=60,
             description="How long events wait for an open transaction on the subscriptions topic, which hides all "
-            "later records in its partition. 0 disables the wait.",
+            "later records in its partition. A limit gives up causality. Unset: until Kafka ends it."
         ),
-    ] = 5.0
+    ] = None
     max_wait_seconds: Annotated[
         Seconds | None,
         Meta(

@@ -18,6 +18,7 @@ from tocsin.index.segments.storage.local_paths import INDEX_REMEDY, INPUT_REMEDY
 from tocsin.schemas.errors import TocsinError
 from tocsin.schemas.functions.instants import parse_instant
 from tocsin.stream.base.common.text_files import decode_text
+from tocsin.stream.base.config.format_checks import check_event_formats
 from tocsin.stream.base.config.mistakes import describe_ignored_variables, suggest_toml
 from tocsin.stream.base.config.secrets import display_value, is_secret, resolve_references
 from tocsin.stream.base.config.settings_reference import describe_type
@@ -38,6 +39,8 @@ RESERVED_PROPERTIES = ("bootstrap.servers", "group.id", "transactional.id", "iso
 """Client properties that exactly-once delivery depends on; ``kafka.client`` cannot override them."""
 
 TOPIC_LISTS = ("topics.events", "topics.outputs")
+
+BY_TOPIC = "events.by_topic"
 
 PATHS = ("events.schema_file", "job.index_dir", "job.checkpoint_dir", "job.metrics_file", "job.log_file")
 
@@ -85,7 +88,8 @@ def load_settings(
         given = list(from_table(file, "the given mapping"))
     else:
         given = list(from_table(_read(file), f"file {file}")) if file else []
-    given += from_environment(environ, tables(), [leaf.name for leaf in leaves.values() if leaf.open])
+    with_dotted_keys = [leaf.name for leaf in leaves.values() if leaf.open and leaf.name != BY_TOPIC]
+    given += from_environment(environ, tables(), with_dotted_keys)
     given += from_overrides(overrides)
     for message in describe_ignored_variables(environ, given):
         warn(message)
@@ -194,7 +198,11 @@ def _open_table(given: RawSetting, table: SettingDefinition) -> dict[str, str]:
 
 def _entries(given: RawSetting, table: SettingDefinition, entries: Mapping[str, Any]) -> dict[str, str]:
     texts = {_full_key(given, table, key): _as_text(given, value) for key, value in entries.items()}
-    return {key: expand_home(text) if key.endswith(".location") else text for key, text in texts.items()}
+    if table.name == BY_TOPIC:
+        texts = {key: resolve_references(f"{BY_TOPIC}.{key}", text) for key, text in texts.items()}
+    return {
+        key: expand_home(text) if key.endswith((".location", ".schema_file")) else text for key, text in texts.items()
+    }
 
 
 def _full_key(given: RawSetting, table: SettingDefinition, key: str) -> str:
@@ -240,14 +248,11 @@ def _check_consistency(settings: Settings, sources: Mapping[str, str]) -> None:
         raise TocsinError(f"topics.state must name a topic of its own, not {state}")
     if (alerts := settings.topics.alert_topic(settings.job.name)) in (*names, state):
         raise TocsinError(f"topics.alerts must name a topic of its own, not {alerts}")
-    for format_ in (settings.events.format, settings.subscriptions.format, settings.notifications.format):
+    check_event_formats(settings.events, settings.topics.event_topics)
+    of_events = settings.events.list_formats(settings.topics.event_topics)
+    for format_ in (*of_events, settings.subscriptions.format, settings.notifications.format):
         if format_.endswith("_registry"):
             _check_registry(format_, settings.registry, sources)
-    if settings.events.schema_file is not None and settings.events.format != "avro":
-        raise TocsinError(
-            f'events.schema_file requires events.format "avro", but the format is "{settings.events.format}"; '
-            f"change the format or remove the schema file setting"
-        )
     if settings.topics.replication_factor == 0:
         raise TocsinError(
             f"topics.replication_factor cannot be 0 ({sources['topics.replication_factor']}): each partition needs at "
@@ -311,6 +316,9 @@ def _check_addresses(chosen: Mapping[str, Any], sources: Mapping[str, str], warn
         path = chosen.get(name)
         if path is not None and not (name == "job.index_dir" and "://" in path):
             require_local_path(path, _with_source(name, sources), remedies.get(name, LOCAL_REMEDY), warn)
+    for key, path in chosen.get(BY_TOPIC, {}).items():
+        if key.endswith(".schema_file"):
+            require_local_path(path, f"{BY_TOPIC}.{key}", INPUT_REMEDY, warn)
 
 
 def _with_source(name: str, sources: Mapping[str, str]) -> str:

@@ -59,13 +59,8 @@ def write_note(file: Path) -> None:
 
 
 def _is_intact(file: Path) -> bool:
-    note = _note_of(file)
-    with suppress(OSError, TocsinError):
-        recorded = note.read_bytes()
-        if recorded.endswith(_describe_content(file)):
-            return True
-        # A note of 0.7.0 has no checksum, but was written after the complete archive.
-        return recorded == _describe_inputs() and file.stat().st_mtime <= note.stat().st_mtime
+    with suppress(OSError):
+        return _note_of(file).read_bytes().endswith(_describe_content(file))
     return False
 
 

@@ -36,6 +36,8 @@ CONNECTOR_VERSIONS = ((4, 0, 0), (4, 0, 5), (4, 1, 1), (4, 1, 4), (4, 2, 0), (4,
 CONNECTOR_ROOTS = tuple(f"{CONNECTOR}:{format_version(version)}" for version in CONNECTOR_VERSIONS)
 
 DOWNLOADS_AT_ONCE = 4
+_MIRROR_REMEDY = "to use a Maven mirror, put central = URL under [repositories] in ~/.config/jgo.conf"
+
 ATTEMPTS = 3
 
 SPECIAL_CHARACTERS = ":,*?[]{}\\"
@@ -149,7 +151,7 @@ def _download(jars: list[Jar], folder: Path, report: ProgressCallback | None) ->
         raise TocsinError(
             f"could not download {jars[0].file_name}{others} into {folder}: {error}; check the "
             f"network and try again, or copy that folder from a machine where Tocsin has run ({CACHE_VARIABLE} "
-            f"overrides the location); the job also accepts a connector in spark.jars or --jars"
+            f"overrides the location); {_MIRROR_REMEDY}; the job also accepts a connector in spark.jars or --jars"
         ) from error
 
 
@@ -160,7 +162,7 @@ def _download_one(jar: Jar, scratch: Path, folder: Path) -> None:
             file: Path = source.resolve()
             break
         except RuntimeError as error:  # jgo found it in no repository
-            raise TocsinError(f"no repository has {jar.file_name}; check the repositories in jgo's settings") from error
+            raise TocsinError(f"no repository has {jar.file_name}; {_MIRROR_REMEDY}") from error
         except OSError:
             (scratch / source.component.path_prefix / jar.file_name).unlink(missing_ok=True)
             if attempt == ATTEMPTS:

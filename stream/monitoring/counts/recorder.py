@@ -15,9 +15,9 @@ from tocsin.index.updates.writer import IndexWriter
 from tocsin.schemas.errors import TocsinError
 from tocsin.stream.base.common.threads import start_thread
 from tocsin.stream.base.common.wording import LogFunction
-from tocsin.stream.kafka.formats.tally import BySegment, MatchTally, decode_tally
 from tocsin.stream.monitoring.counts.segment_counts import SegmentCounts
 from tocsin.stream.monitoring.counts.store import CountStore
+from tocsin.stream.tasks.tally import BySegment, MatchTally, decode_tally
 
 DRIVER_IDS = 250_000
 """The number of subscriptions that are counted exactly between two writes."""

@@ -15,7 +15,7 @@ import numpy.typing as npt
 from tocsin.index.segments.segment import Segment
 from tocsin.index.segments.storage.directory import IndexDirectory
 from tocsin.schemas.errors import TocsinError
-from tocsin.stream.kafka.formats.tally import BySegment, MatchTally, sample
+from tocsin.stream.tasks.tally import BySegment, MatchTally, sample
 
 MAX_BATCHES = 2**16
 """Further micro-batches share the last one's time."""

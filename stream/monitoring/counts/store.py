@@ -16,7 +16,7 @@ from tocsin.index.segments.storage.permissions import create_private
 from tocsin.schemas.errors import TocsinError
 from tocsin.schemas.functions.instants import EPOCH
 from tocsin.schemas.json_result import JsonResult
-from tocsin.schemas.validation.policy_warnings import describe_ignored_events, describe_unrelated_ends
+from tocsin.schemas.validation.policy_warnings import describe_ignored_events
 from tocsin.stream.base.config.settings import Settings
 
 FILE = "match-counts.db"
@@ -58,8 +58,9 @@ class MatchCount(msgspec.Struct, JsonResult, frozen=True):
 class AlertCount(msgspec.Struct, JsonResult, frozen=True):
     """The keys that a policy remembers, and its alerts, suppressed matches and evicted keys since it was set.
 
-    ``late`` counts the events that were too old, and ``unrelated`` the runs that were ended by an event which lacks an
-    attribute that the filter compares. ``ignored`` counts the matches that were of no use to a sum or to ``by``.
+    ``late`` counts the events that were too old, and ``unrelated`` the runs that lapsed after an event which lacks an
+    attribute of the filter. ``ignored`` counts the matches without the key or a usable number. ``suppressed`` includes
+    the alerts that a cap held back.
     """
 
     id: str
@@ -75,7 +76,7 @@ class AlertCount(msgspec.Struct, JsonResult, frozen=True):
         """Describe what is probably wrong with the policy."""
         if self.ignored and not self.alerts + self.suppressed:  # some are expected, such as refunds
             return [describe_ignored_events(self.ignored)]
-        return [describe_unrelated_ends(self.unrelated)] if self.unrelated else []
+        return []
 
 
 def alert_counts(settings: Settings, ids: Iterable[str]) -> dict[str, AlertCount] | None:

@@ -6,7 +6,7 @@ from dataclasses import dataclass
 
 from tocsin.stream.base.common.offsets import Offsets
 from tocsin.stream.commit.task_report import TaskReport
-from tocsin.stream.kafka.formats.rows import Counts
+from tocsin.stream.tasks.rows import Counts
 
 
 @dataclass(frozen=True)

@@ -39,15 +39,23 @@ SIZE_MEMORY = 0.999
 class RangeSplitter:
     """Sets the size of the pieces from one micro-batch to the next, because Spark splits before the handler runs.
 
+    Parameters
+    ----------
+    always_shuffles
+        Whether pieces always go to tasks that commit.
+
     Attributes
     ----------
+    can_shuffle
+        Whether Spark soon deletes the files of that shuffle. Otherwise only the driver may commit pieces.
     piece_size
         The most offsets in a task of the next micro-batch, or None if it has a task for each partition.
     """
 
-    def __init__(self, needs_shuffle: bool = False) -> None:
+    def __init__(self, always_shuffles: bool = False) -> None:
         self.piece_size: int | None = None
-        self._needs_shuffle = needs_shuffle
+        self.can_shuffle = False
+        self._always_shuffles = always_shuffles
         self._query: StreamingQuery | None = None
         self._heap_bytes: Callable[[], int] = lambda: 0
         self._poll_records = POLL_RECORDS
@@ -62,7 +70,8 @@ class RangeSplitter:
 
     def attach(self, query: StreamingQuery, spark: SparkSession, options: dict[str, str]) -> None:
         """Steer a query with these options, unless this Spark would let the leftovers of the pieces pile up."""
-        if is_cleaned_up(spark, self._needs_shuffle):
+        if is_cleaned_up(spark, self._always_shuffles):
+            self.can_shuffle = is_cleaned_up(spark, has_shuffles=True)
             self._query = query
             self._heap_bytes = partial(heap_bytes, spark)
             self._poll_records = int(options.get("kafka.max.poll.records", POLL_RECORDS))
@@ -97,7 +106,8 @@ class RangeSplitter:
         if warm.excess_reading:
             self.pause(min(PAUSE_FACTOR * warm.excess_reading, MAX_PAUSE_SECONDS))
             return None
-        if time.monotonic() < self._paused_until or limit * load.event_bytes > MAX_SHUFFLE_BYTES * load.cores:
+        shuffled_bytes = limit * load.event_bytes if self.can_shuffle else 0
+        if time.monotonic() < self._paused_until or shuffled_bytes > MAX_SHUFFLE_BYTES * load.cores:
             return None
         most_pieces = int(self._heap_bytes() / (HEAP_PER_POLL * self._poll_records * self._record_bytes))
-        return choose_piece_size(load, limit, self._needs_shuffle, most_pieces)
+        return choose_piece_size(load, limit, self.can_shuffle and bool(load.writing), most_pieces)

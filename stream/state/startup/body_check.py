@@ -17,7 +17,7 @@ from tocsin.index.search.reader import IndexReader, LiveSegment
 from tocsin.index.segments.manifest import latest
 from tocsin.schemas.errors import TocsinError, ValidationError
 from tocsin.schemas.semantics.reference.routing import is_in_body
-from tocsin.stream.kafka.formats.routing_rules import check_reads_no_body
+from tocsin.stream.records.routing_rules import check_reads_no_body
 
 SHOWN_IDS = 5
 

@@ -10,15 +10,23 @@ import msgspec
 
 from tocsin.index.segments.storage.permissions import PRIVATE_FOLDER, open_private
 from tocsin.schemas.errors import TocsinError
+from tocsin.stream.base.config.kafka_tables import Events
 from tocsin.stream.base.config.secrets import resolve_table
 from tocsin.stream.base.config.settings import Settings
 from tocsin.stream.base.jvm.java import java_home
 from tocsin.stream.kafka import client_config
 from tocsin.stream.kafka.clients import connect, spark_options
-from tocsin.stream.kafka.formats.decoding import Decoding, Format, event_decoder, read_schema, subscription_decoder
-from tocsin.stream.kafka.formats.encoding import MAX_RECORD_BYTES, Encoding
-from tocsin.stream.kafka.formats.registry import RegistryClient
 from tocsin.stream.kafka.java_oauth import uses_oidc
+from tocsin.stream.records.decoding import (
+    Decoding,
+    Format,
+    event_decoder,
+    read_descriptor_set,
+    read_schema,
+    subscription_decoder,
+)
+from tocsin.stream.records.encoding import MAX_RECORD_BYTES, Encoding
+from tocsin.stream.records.registry import RegistryClient
 from tocsin.stream.spark.connector import has_jvm, missing_jars
 from tocsin.stream.spark.environment import PYTHON_SETTING, check_pyspark, check_worker_python, is_local
 
@@ -49,7 +57,9 @@ def check_settings(settings: Settings) -> None:
     TocsinError
         A check failed. The message names the setting.
     """
-    event_decoder(event_decoding(settings))
+    decoding = event_decoding(settings)
+    for topic in settings.topics.event_topics:
+        event_decoder(decoding.of_topic(topic))
     subscription_decoder(subscription_decoding(settings))
     if settings.notifications.format == "avro_registry":
         RegistryClient(dict(notification_encoding(settings).registry))
@@ -69,11 +79,6 @@ def check_settings(settings: Settings) -> None:
 def find_setting_warnings(settings: Settings) -> list[str]:
     """Return a warning for each valid setting that probably does not do what its user expects."""
     warnings = []
-    if settings.job.include_event is True and settings.events.format != "json":
-        warnings.append(
-            f"job.include_event = true writes the attributes of {settings.events.format} events, without their "
-            'nesting, order, repeats, nulls and exact decimals; set it to "record" to write the whole record'
-        )
     if settings.job.commit == "tasks" and uses_oidc(settings.kafka.client):
         warnings.append(
             'with job.commit = "tasks", every task fetches its own OAuth token, and the provider may refuse so many; '
@@ -103,20 +108,21 @@ def check_host(settings: Settings) -> None:
 
 
 def event_decoding(settings: Settings) -> Decoding:
-    """Return the decoding parameters for events.
+    """Return the decoding parameters of the first event topic, with those of the topics that differ from it.
 
     Raises
     ------
     TocsinError
         The schema file is unreadable or invalid, or a registry secret cannot be resolved.
     """
-    decoding = _decoding(settings, settings.events.format, settings.events.schema_file)
-    return msgspec.structs.replace(decoding, ignores_ranking=settings.ignores_ranking)
+    own = {topic: _topic_decoding(settings, settings.events.of_topic(topic)) for topic in settings.topics.event_topics}
+    first = next(iter(own.values()))
+    return msgspec.structs.replace(first, by_topic=tuple((topic, one) for topic, one in own.items() if one != first))
 
 
 def subscription_decoding(settings: Settings) -> Decoding:
     """Return the decoding parameters for subscriptions; raises like `event_decoding`."""
-    return _decoding(settings, settings.subscriptions.format, None)
+    return _decoding(settings, settings.subscriptions.format)
 
 
 def notification_encoding(settings: Settings) -> Encoding:
@@ -124,19 +130,33 @@ def notification_encoding(settings: Settings) -> Encoding:
     headers = tuple(filter(None, map(str.strip, settings.notifications.copy_headers.split(","))))
     topic, *outputs = settings.topics.notification_topics
     registry = subscription_decoding(settings).registry
-    limit = max(MAX_RECORD_BYTES, int(client_config.producer(settings)["message.max.bytes"]))
-    subject, lists_ids = (
-        f"{settings.topics.alert_notifications or topic}-value",
-        bool(settings.notifications.ids_header),
+    max_bytes = int(client_config.producer(settings)["message.max.bytes"])
+    return Encoding(
+        format=settings.notifications.format,
+        headers=headers,
+        subject=f"{settings.topics.alert_notifications or topic}-value",
+        registry=registry,
+        topic=topic,
+        outputs=tuple(outputs),
+        max_bytes=max(MAX_RECORD_BYTES, max_bytes),
+        lists_ids=bool(settings.notifications.ids_header),
+        max_body_bytes=max_bytes,
     )
-    return Encoding(settings.notifications.format, headers, subject, registry, topic, tuple(outputs), limit, lists_ids)
 
 
-def _decoding(settings: Settings, format_: Format, schema_file: str | None) -> Decoding:
-    schema = read_schema(None if schema_file is None else Path(schema_file))
+def _topic_decoding(settings: Settings, events: Events) -> Decoding:
+    decoding = msgspec.structs.replace(_decoding(settings, events.format), ignores_ranking=settings.ignores_ranking)
+    file = None if events.schema_file is None else Path(events.schema_file)
+    if file is None or events.message is None:
+        return msgspec.structs.replace(decoding, schema=read_schema(file))
+    descriptor_set = read_descriptor_set(file, events.message)
+    return msgspec.structs.replace(decoding, descriptor_set=descriptor_set, message=events.message)
+
+
+def _decoding(settings: Settings, format_: Format) -> Decoding:
     # Resolve secrets on the driver: their files and variables may not exist on the workers' hosts.
     registry = tuple(sorted(resolve_table("registry", settings.registry).items()))
-    return Decoding(format_, schema, registry, settings.limits, settings.job.registry_failure)
+    return Decoding(format_, None, registry, settings.limits, settings.job.registry_failure)
 
 
 def _check_readable(name: str, file: Path) -> None:

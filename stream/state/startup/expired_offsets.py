@@ -16,16 +16,14 @@ from tocsin.stream.base.common.wording import LogFunction
 from tocsin.stream.commit.checkpoint import CheckpointPosition, find_truncated_file, read_positions
 from tocsin.stream.commit.output import TransactionalOutput
 from tocsin.stream.kafka.clients import PartitionKey
-from tocsin.stream.kafka.start_offsets import start_offsets
 from tocsin.stream.kafka.topic_identity import TopicIdentity
 from tocsin.stream.state.startup.offset_checks import check_outcome_is_known
 from tocsin.stream.state.startup.stop_marker import StopMarker
 
-_WITHOUT_STANDBY = (
-    "Start the instance that was active last once with job.standby = false; it resumes from its checkpoint, or at "
-    "events.start if it has none"
-)
-_CONTINUOUSLY = "To begin at events.start, which can notify events again, start the job once without --available-now"
+MAX_NAMED = 20
+
+_WITHOUT_STANDBY = "Start the instance that was active last once with job.standby = false, if it has its checkpoint"
+_WITH_CHECKPOINT = "Restore the job's latest checkpoint"
 
 
 @dataclass(frozen=True, eq=False)
@@ -34,7 +32,6 @@ class ExpiredOffsets:
 
     marker: StopMarker
     checkpoint: Path
-    is_scheduled: bool
     log: LogFunction
 
     def resume_subscriptions(self) -> None:
@@ -52,8 +49,8 @@ class ExpiredOffsets:
         Raises
         ------
         TocsinError
-            The job has standbys or is scheduled. It has run before, and nothing tells how far it got. Or a partition
-            of an interrupted micro-batch has lost its offset.
+            The job has run before, and nothing tells how far it got. Or a partition of an interrupted micro-batch has
+            lost its offset.
         """
         committed = self._topics.split(output.committed)
         incomplete = [one for one in self.marker.topics.all_events if len(committed[one.topic]) < one.partitions]
@@ -74,28 +71,20 @@ class ExpiredOffsets:
                 output.begin_at(self._topics.join({source.topic: offsets}))
 
     def _resume_without_marker(self, output: TransactionalOutput, read_known: Callable[[], Mapping[str, int]]) -> None:
-        """Follow the table under "Expired offsets" in ``docs/recovery.md``."""
+        """Follow "Expired offsets" in ``docs/recovery.md``."""
         settings, committed = self.marker.settings, self._topics.split(output.committed)
         planned = {} if find_truncated_file(self.checkpoint) else read_positions(self.checkpoint)
-        lost = self._find_lost(committed, read_known()) if output.committed else []
-        if output.committed and not lost:
-            return  # the partitions are new
+        known = read_known()
+        lost = self._find_lost(committed, known)
+        if (output.committed or known) and not lost:
+            return  # the partitions or the topics are new
         if settings.job.standby:
             raise _unknown_position(output.name, lost, _WITHOUT_STANDBY)
         for topic, position in planned.items():
             self._check_outcome(output.name, topic, position, {p for own, p in lost if own == topic})
         unknown = [(topic, p) for topic, p in lost if topic not in planned or p not in planned[topic].end]
-        if planned and not unknown:
-            return  # the checkpoint has their offsets
-        if self.is_scheduled:
-            raise _unknown_position(output.name, unknown, _CONTINUOUSLY)
-        self.log(
-            f"warning: the job has run before, but its position{_name(unknown)} is lost; events may be notified again"
-        )
-        # Only a topic without any offset would get events.start later.
-        for topic in {topic for topic, _ in unknown if committed[topic]}:
-            start = start_offsets(self.marker.ends, topic, settings.events.start)
-            output.begin_at(self._topics.join({topic: {p: start[p] for own, p in unknown if own == topic}}))
+        if unknown or not planned:
+            raise _unknown_position(output.name, unknown, _WITH_CHECKPOINT)
 
     def _check_outcome(self, group: str, topic: str, planned: CheckpointPosition, lost: set[int]) -> None:
         """The later check of the checkpoint would take a partition whose micro-batch begins at 0 for a new one."""
@@ -125,14 +114,16 @@ class ExpiredOffsets:
 
 def _name(partitions: list[PartitionKey]) -> str:
     """Return a phrase that lists partitions. No list stands for the whole group."""
-    return f" in {', '.join(f'{topic}:{partition}' for topic, partition in partitions)}" if partitions else ""
+    names = ", ".join(f"{topic}:{partition}" for topic, partition in partitions[:MAX_NAMED])
+    return f" in {names}{' and others' * (len(partitions) > MAX_NAMED)}" if partitions else ""
 
 
 def _unknown_position(group: str, partitions: list[PartitionKey], remedy: str) -> TocsinError:
     return TocsinError(
         f"Kafka has no committed offsets for the group {group}{_name(partitions)}, although the job has run before: "
-        f"they expired (see the brokers' offsets.retention.minutes), they were deleted, or job.name or topics.events "
+        f"they expired (see the brokers' offsets.retention.minutes), they were deleted, or job.name "
         f"changed. The job did not record a clean stop, so this instance cannot tell which events have been notified. "
-        f"{remedy}. Or set the offsets: kafka-consumer-groups.sh --group {group} --topic "
-        f"TOPIC:PARTITION --reset-offsets --to-offset OFFSET --execute"
+        f"{remedy}. Or set the offsets: kafka-consumer-groups.sh --bootstrap-server BROKER --group {group} --topic "
+        f"TOPIC:PARTITION --reset-offsets --to-offset OFFSET --execute. With --to-earliest instead, the job notifies "
+        f"all retained events again, and with --to-latest it skips them"
     )

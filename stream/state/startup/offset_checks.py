@@ -164,9 +164,8 @@ def check_outcome_is_known(
             f"offsets.retention.minutes), they were deleted, or job.name changed. It is therefore unknown whether "
             f"the last micro-batch of {topic}, from offsets {start} to {end}, was committed. Check with "
             f"'tocsin listen --from-beginning' whether its events have notifications, then set the group's offsets to "
-            f"{end} if they do, or to {start} if not: kafka-consumer-groups.sh --group {group} --topic "
-            f"{topic}:PARTITION --reset-offsets --to-offset OFFSET --execute. Alternatively, {REMOVE} to start at "
-            f"events.start; the default is to match all retained events again, which duplicates their notifications"
+            f"{end} if they do, or to {start} if not: kafka-consumer-groups.sh --bootstrap-server BROKER "
+            f"--group {group} --topic {topic}:PARTITION --reset-offsets --to-offset OFFSET --execute"
         )
 
 

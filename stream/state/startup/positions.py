@@ -41,8 +41,8 @@ def position_event_query(
     ends: BrokerMetadata,
     output: TransactionalOutput,
     say: LogFunction,
-    has_standbys: bool = False,
-    report_loss: LogFunction | None = None,
+    has_standbys: bool,
+    report_loss: LogFunction,
 ) -> Offsets:
     """Check the event query's offsets, complete and renew the group's, and discard an outdated checkpoint.
 
@@ -89,7 +89,7 @@ def position_event_query(
     for source in sources:
         topic = source.topic
         offsets = check_events(
-            checkpoint, source, output.name, committed[topic], beginnings[topic], ends.of(topic), report_loss or say
+            checkpoint, source, output.name, committed[topic], beginnings[topic], ends.of(topic), report_loss
         )
         if not committed[topic]:
             origin = "the checkpoint's offsets" if offsets else f"events.start ({start})"

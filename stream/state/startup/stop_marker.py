@@ -18,9 +18,9 @@ from tocsin.stream.base.config.query_names import state_topic_of
 from tocsin.stream.base.config.settings import Settings
 from tocsin.stream.commit.output import TransactionalOutput
 from tocsin.stream.kafka import clients
-from tocsin.stream.kafka.formats.rows import Kind
 from tocsin.stream.kafka.job_topics import JobTopics
 from tocsin.stream.kafka.ranges import read_range
+from tocsin.stream.tasks.rows import Kind
 
 STOPPED, STARTED = b"\xffstopped", b"\xffstarted"
 """The prefix of the marker's key, and the key that supersedes it. They are not UTF-8, so no id can equal them."""
@@ -46,7 +46,7 @@ class StopMarker:
     ends: clients.BrokerMetadata
     subscriptions: TransactionalOutput
 
-    def write(self, events: Offsets) -> None:
+    def write(self, events: TransactionalOutput) -> None:
         """Record the committed offsets of both queries. No micro-batch may be running, or follow.
 
         Raises
@@ -54,7 +54,9 @@ class StopMarker:
         TocsinError
             Another instance has taken over, or the transaction failed.
         """
-        committed = SourceTopics(self.settings.topics.event_topics).split(events)
+        if events.is_delegated:  # the stop has interrupted the tasks, so the driver does not know how far they got
+            return
+        committed = SourceTopics(self.settings.topics.event_topics).split(events.committed)
         offsets = {source.topic_text: committed[source.topic] for source in self.topics.all_events}
         offsets[self.topics.subscriptions.topic_text] = self.subscriptions.committed
         self._append(STOPPED + msgspec.json.encode(offsets))

@@ -6,10 +6,10 @@ from collections.abc import Callable
 from functools import cache
 from typing import Final
 
-from tocsin.stream.kafka.formats.decoding import Decoding, Format
+from tocsin.stream.records.decoding import Decoding, Format
 from tocsin.stream.workers.event_formats.avro import AvroFormat, ContainerFormat, RegistryAvroFormat
 from tocsin.stream.workers.event_formats.base import EventFormat
-from tocsin.stream.workers.event_formats.protobuf import ProtobufFormat
+from tocsin.stream.workers.event_formats.protobuf import PlainProtobufFormat, RegistryProtobufFormat
 from tocsin.stream.workers.event_formats.text import BytesFormat, ConnectFormat, JsonFormat
 
 FORMATS: Final[dict[Format, Callable[[Decoding], EventFormat]]] = {
@@ -18,7 +18,9 @@ FORMATS: Final[dict[Format, Callable[[Decoding], EventFormat]]] = {
     "avro": AvroFormat,
     "avro_registry": RegistryAvroFormat,
     "avro_container": ContainerFormat,
-    "protobuf_registry": ProtobufFormat,
+    "protobuf": PlainProtobufFormat,
+    "protobuf_delimited": PlainProtobufFormat,
+    "protobuf_registry": RegistryProtobufFormat,
     "bytes": BytesFormat,
 }
 
@@ -26,4 +28,5 @@ FORMATS: Final[dict[Format, Callable[[Decoding], EventFormat]]] = {
 @cache
 def event_format(decoding: Decoding, topic: str) -> EventFormat:
     """Return this process's object for a topic's format. It holds the schemas that have been compiled so far."""
-    return FORMATS[decoding.format](decoding.of_topic(topic))
+    own = decoding.of_topic(topic)
+    return FORMATS[own.format](own)

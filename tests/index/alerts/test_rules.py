@@ -17,7 +17,7 @@ from tests.support.alert_workload import (
     vary_policy,
 )
 from tests.support.index.alert_pair import Both, at
-from tests.support.index.golden import DATA, SAVED_PREFIX, START, SUMS_PREFIX
+from tests.support.index.golden import DATA, SAVED_PREFIX, START, SUMS_PREFIX, WAITS_PREFIX
 from tocsin import Alert, Incident, Match, Matcher, TocsinError, ValidationError
 from tocsin.index.alerts.steady_runs import MIN_MEMBERS
 from tocsin.index.engines.registry import engine_named
@@ -27,7 +27,8 @@ from tocsin.index.updates.rebuilds.merge import merge
 from tocsin.index.updates.rebuilds.merge_policy import plan_forced_merge
 
 # Numbers are minutes and letters are keys. "!" marks an event that does not match, ":x" is the value of the attribute
-# v, and "@" moves the clock. The results are firing (F), silent (S), resolved (R) or nothing (-).
+# v, "?" marks one without the filter's attribute, and "@" moves the clock.
+# The results are firing (F), silent (S), resolved (R) or nothing (-).
 EXAMPLES = [
     ('{"per": "k", "cooldown": "10m"}', "a0 b1 a9 a10 a19", "F F - F -"),
     ('{"count": 3, "within": "5m"}', "0 4 5 8 9", "- - - F -"),
@@ -51,23 +52,43 @@ EXAMPLES = [
     ('{"changed": "v"}', "0:10 1:10 2:12 3:12 4:10", "- - F - F"),
     ('{"changed": "v", "by": "-10%"}', "0:100 1:95 2:89 3:84 4:79", "- - F - F"),
     ('{"silence": "5m", "resolved": true}', "0 3 @7 @8 @20 21", "- - - S - R"),
-    ('{"silence": "1m", "resolved": true}', "@2 0 @3 1 @4 4", "- - S - - R"),
+    ('{"silence": "1m", "resolved": true}', "@2 1 @3 0 @4 4", "- - S - - R"),
     ('{"silence": "10m", "resolved": true, "expect": true}', "@0 @9 @10 40", "- - S R"),
     ('{"cooldown": "10m"}', "20 5 29 30", "F - - F"),
     ('{"count": 3, "within": "5m"}', "10 11 2 7", "- - - F"),
     ('{"per": "k", "on_change": true, "resolved": true}', "a10 !a9.98 a600", "F R F"),
     ('{"per": "k", "on_change": true, "for": "5m"}', "a0 !a3 a4 a8 a9", "- - - - F"),
     ('{"changed": "v", "cooldown": "3m"}', "0:10 1:12 2:15 3:15 4:15", "- F - - F"),
-    ('{"silence": "5m", "resolved": true}', "@1000 0 20 21 40", "- - SR - SR"),
+    ('{"silence": "5m", "resolved": true}', "@1000 0 20 @1004 @1005 19 21 @1010", "- - - - S - R S"),
+    ('{"per": "k", "on_change": true, "resolved": true}', "a0 ?a1 a2 ?a3 a7 @20 !a21", "F - - - - - R"),
+    ('{"per": "k", "on_change": true, "resolved": true}', "a0 ?a1 ?a4 @5 @6 a7", "F - - - R F"),
+    ('{"per": "k", "on_change": true, "resolved": true}', "a0 ?a1 a6 ?a7 ?a12 !a13", "F - RF - R -"),
+    ('{"per": "k", "on_change": true, "resolved": true}', "@100 a0 ?a1 @104 a5 @200", "- F - - - -"),
+    ('{"per": "k", "on_change": true, "for": "3m"}', "a0 ?a1 a2 ?a2 a3", "- - - - F"),
+    ('{"per": "k", "count": 2, "within": "5m"}', "0 1 a2 a3", "- - - F"),
+    ('{"per": "k", "changed": "v"}', "0:1 1:2", "- -"),
+    ('{"per": "k", "silence": "1m"}', "0 @9", "- -"),
+    ('{"per": "k", "silence": "5m", "expect": [{"k": null}]}', "@0 4 @8 @9", "- - - S"),
+    ('{"per": "k", "cooldown": "5m"}', "0 1", "F -"),
+    ('{"at_most": 2, "within": "4m"}', "0 1 2 3 4 4 5", "F F - - F - F"),
+    ('{"per": "k", "cooldown": "9m", "at_most": 1, "within": "2m"}', "a0 b1 b2 a4 c4", "F - F - F"),
+    (
+        '{"per": "k", "on_change": true, "resolved": true, "at_most": 1, "within": "4m"}',
+        "a0 b1 !b2 !a2 b3 b4",
+        "F - - R - F",
+    ),
+    ('{"changed": "v", "at_most": 1, "within": "4m"}', "0:1 1:2 2:3 5:3", "- F - F"),
 ]
-pytestmark = pytest.mark.filterwarnings("ignore:.*(late event|can end a run|ended by an event| ignored |several)")
+pytestmark = pytest.mark.filterwarnings("ignore:.*(late event|can end a run|a matching event lacks| ignored |several)")
 
 
 def play(both, steps):
     results = []
     for step in steps.split():
-        mark, key, minute, value = re.fullmatch(r"([@!]?)([a-z]?)([\d.]+):?(\w*)", step).groups()
+        mark, key, minute, value = re.fullmatch(r"([@!?]?)([a-z]?)([\d.]+):?(\w*)", step).groups()
         event = {"x": int(mark != "!"), "k": key or None, "v": int(value) if value.isdigit() else value or None}
+        if mark == "?":
+            del event["x"]
         alerts = both.advance(int(minute)) if mark == "@" else both.notify([event], [float(minute)])
         results.append("".join(alert.status[0].upper() for alert in alerts) or "-")
     return " ".join(results)
@@ -160,7 +181,6 @@ def test_an_invalid_event_leaves_the_state_unchanged_unless_errors_are_handled()
         *(pytest.param(seed, "block", marks=pytest.mark.exhaustive) for seed in range(5, 40)),
     ],
 )
-@pytest.mark.filterwarnings("ignore:a matching event lacks")
 def test_random_histories_agree_with_the_oracle(seed, engine, tmp_path):
     """Events of mixed kinds and tenants, some of them late, with edits, pauses and saves in between."""
     rng, both, minute, statuses, given = random.Random(seed), Both(engine), 100, Counter(), {}
@@ -194,8 +214,9 @@ def test_random_histories_agree_with_the_oracle(seed, engine, tmp_path):
         assert all(incidents[one.incident] == (one.id, one.key) for one in both.firing() if one.status != "pending")
     assert statuses["firing"] > 50
     subscriptions, rows = both.matcher._alerts.state.all_statistics()
-    left_out = {one.id.decode(): (row[4], row[6]) for one, row in zip(subscriptions, rows.tolist(), strict=True) if one}
-    assert left_out == {id_: (both.oracle.late_events(id_), both.oracle.ignored_events(id_)) for id_ in left_out}
+    left_out = {one.id.decode(): row[4:] for one, row in zip(subscriptions, rows.tolist(), strict=True) if one}
+    counts = both.oracle.late_events, both.oracle.lapsed_runs, both.oracle.ignored_events
+    assert left_out == {id_: [count(id_) for count in counts] for id_ in left_out}
 
 
 def test_events_with_very_many_runs_agree_with_the_oracle():
@@ -241,6 +262,42 @@ def test_editing_until_repeat_or_expect_keeps_the_state():
     assert play(both, "@3 b1 @5 @7 @8") == "- - S - S"
 
 
+def test_adding_or_changing_a_cap_keeps_the_keys_and_the_window():
+    both = with_policy(policy := {"per": "k", "cooldown": "1h"})
+    assert play(both, "a0") == "F"
+    for cap, steps, results in [(3, "a1 b1 c2 d3 e3", "- F F F -"), (4, "e4 f4", "F -"), (1, "f13 f14 b30", "- F -")]:
+        both.put("s", {"filter": "x = 1", "alert": policy | {"at_most": cap, "within": "10m"}})
+        assert play(both, steps) == results
+    keys, alerts, suppressed = both.matcher._alerts.state.all_statistics()[1][0, :3]
+    assert (keys, alerts, suppressed) == (6, 6, 5)
+
+
+@pytest.mark.parametrize(
+    ("text", "other", "ends_at_once"),
+    [
+        ("x > 0", {"x": None}, True),
+        ("x > 0", {"x": []}, True),
+        ("x > 0", {"x": {"y": 1}}, True),
+        ("x > 0", {f"a{number}": 1 for number in range(30)}, False),
+        ("x exists", {}, True),
+        ("x > 0 and off != true and not muted = 1", {"x": 0}, True),
+        ("x > 0 and count(tags) = 0", {"x": 0}, True),
+        ("not x != 1", {}, False),
+        ("x > 0 or disk > 90", {"disk": 1}, False),
+        ("point(x, x) within 5 km of (1, 1)", {"x": 9}, True),
+        ("point(x, x) within 5 km of (1, 1)", {}, False),
+        (" or ".join(["x > 0", *(f"a{n} = 1" for n in range(70))]), {"x": 0} | {f"a{n}": 0 for n in range(70)}, True),
+        (" or ".join(["x > 0", *(f"a{n} = 1" for n in range(70))]), {"x": 0} | {f"a{n}": 0 for n in range(69)}, False),
+    ],
+    ids=lambda value: str(value)[:30],
+)
+@pytest.mark.parametrize("scope", [None, "k exists"])
+def test_only_an_event_with_the_attributes_of_the_filter_ends_a_run_at_once(text, other, ends_at_once, scope):
+    both = with_policy(RUN, filter=text, scope=scope)
+    assert len(both.notify([{"k": 1, "x": 1}, {"k": 1} | other], [0, 1])) == 1 + ends_at_once
+    assert len(both.advance(6)) == (not ends_at_once)
+
+
 def test_the_runs_of_an_expired_subscription_go_away():
     both = with_policy(RUN, not_after=at(10).isoformat())
     assert (play(both, "a0 @10"), len(both.firing())) == ("F -", 1)
@@ -266,7 +323,7 @@ def test_what_is_firing_is_listed_by_id_and_label_with_the_incident_of_its_alert
     ("policy", "events", "minutes", "message"),
     [
         (RUN, [{"k": 1, "x": 1}, {"k": 1, "x": 0}], [600, 0], "1 late event.*1970-01-01T10:00:00.*'s'"),
-        (RUN, [{"k": 1, "x": 1}, {"k": 1, "memory": 4}], [0, 0], "lacks an attribute.*until"),
+        ({"per": "k", "silence": "1m"}, [{"x": 1}], [0], r"ignored 1 match without the key in per \(k\)"),
         ({"per": "k", "cooldown": "1m"}, [{"k": {"name": "a"}, "x": 1}], [0], "is an object.*'k.name'"),
         ({"per": "k", "sum": "v", "over": 1, "within": "1m"}, [{"v": 1, "x": 1}], [0], "a sum ignored 1 match .*'s'"),
         ({"changed": "k"}, [{"k": {"name": "a"}, "x": 1}], [0], "is an object.*'k.name'"),
@@ -317,6 +374,14 @@ def test_a_following_matcher_alerts_for_a_subscription_that_an_older_save_restor
     backup.save(tmp_path)
     follower.refresh()
     assert [alert.id for alert in follower.notify([{"x": 3}])[0]] == ["s3"]
+
+
+@pytest.mark.parametrize("directory", sorted(DATA.glob(f"{WAITS_PREFIX}*")), ids=lambda path: path.name)
+def test_a_saved_lapse_lag_and_cap_continue(directory):
+    matcher, minute = Matcher.open(directory), timedelta(minutes=1)
+    assert matcher.notify([{"k": "b", "c": 1}], [START + minute]) == [[]]
+    due = [[(alert.id, alert.status) for alert in matcher.advance(START + n * minute)] for n in (4, 5, 10)]
+    assert due == [[], [("run", "resolved")], [("silence", "silent")]]
 
 
 @pytest.mark.parametrize("directory", sorted(DATA.glob(f"{SUMS_PREFIX}*")), ids=lambda path: path.name)

@@ -16,9 +16,9 @@ from tocsin import Matcher, TocsinError
 from tocsin.index.alerts import columns as col
 from tocsin.index.alerts import firings, matching
 from tocsin.index.alerts.batch import AlertBatch
-from tocsin.index.alerts.blake2 import digest_rows
 from tocsin.index.alerts.builder import Group, batch_of
 from tocsin.index.alerts.definitions import Definition
+from tocsin.index.alerts.hashing import digest_rows
 from tocsin.index.alerts.keys import format_key, join_keys, read_values
 from tocsin.index.alerts.last_match import encode_last_match, events_of
 from tocsin.index.alerts.state import AlertState

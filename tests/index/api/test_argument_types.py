@@ -1,7 +1,5 @@
 """An argument of the wrong type raises a TypeError that names it."""
 
-from datetime import UTC, datetime
-
 import numpy as np
 import pytest
 
@@ -25,8 +23,9 @@ def matcher():
         ("match_many", [[EVENT]], "top", "10"),
         ("match_many", [], "events", None),
         ("match_many", [[b"not an event"]], "on_error", "skip"),
+        ("add_many", [{}], "on_error", "skip"),
         ("notify", [[EVENT]], "top", "10"),
-        ("notify", [[EVENT]], "times", datetime.now(UTC)),
+        ("notify", [[EVENT]], "times", 5),
         ("explain", ["a", EVENT], "top", "10"),
         ("firing", [], "labels", "team"),
         ("subscriptions", [], "after", 7),

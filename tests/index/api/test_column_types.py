@@ -76,6 +76,12 @@ def test_a_suspect_column_gets_a_warning_only_if_it_is_read(events, text, words)
     assert outcome(events, "n = 1 and vv not exists and w.v != 'v'") == (True, [])
 
 
+def test_schemas_that_differ_only_in_nested_metadata_have_their_own_warnings():
+    plain = pa.struct([("srid", pa.int32()), ("wkb", pa.binary())])
+    tables = [table({"srid": 0, "wkb": b"\1"}, kind) for kind in (plain, SHAPE, plain)]
+    assert [len(outcome(events, "v exists")[1]) for events in tables] == [0, 1, 0]
+
+
 @pytest.mark.parametrize(("events", "text", "words"), SUSPECTS)
 def test_a_parquet_file_gets_the_same_warning(events, text, words, capsys):
     pq.write_table(events, file := io.BytesIO())

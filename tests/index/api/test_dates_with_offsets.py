@@ -55,7 +55,6 @@ def test_a_literal_date_gets_no_offset_which_earlier_releases_would_reject():
 @pytest.mark.parametrize(
     ("name", "bound", "words"),
     [
-        ("not_after", "2027-03-15+01:00", r"write 2027-03-15T23:59:59.999999\+01:00"),
         ("not_after", "1970-01-21T17:13:20Z", "if 2026-09-21T14:13:20.000000Z is meant"),
         ("not_before", "1970-01-01T00:29:50Z", "multiply it by 1,000,000"),
     ],

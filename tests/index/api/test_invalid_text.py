@@ -32,7 +32,7 @@ TABLES["pandas string"] = pd.DataFrame({"n": range(4), "t": pd.arrays.ArrowStrin
 @pytest.mark.parametrize("table", TABLES.values(), ids=TABLES)
 def test_only_the_event_with_the_text_is_invalid(table):
     matcher, errors = Matcher(), {}
-    matcher.add("s", "n >= 0")
+    matcher.add("s", "n >= 0 and t != 0")
     assert list(map(len, matcher.match_many(table, on_error=errors.__setitem__))) == [1, 0, 1, 1]
     assert {position: error.code for position, error in errors.items()} == {1: "event.json"}
     with pytest.raises(ValidationError, match=r"event 1: the field 't.* not valid UTF-8; decode the column"):

@@ -180,7 +180,7 @@ FARE = pa.array([19.99] * 3, pa.float32())
         (pa.FixedSizeListArray.from_arrays(FARE, 1), [19.99]),
         (pa.array([[("a", 1)]] * 3, pa.map_(pa.string(), pa.int8())), {"a": 1}),
         (pa.array([(1, 2, 0)] * 3, pa.month_day_nano_interval()), {"months": 1, "days": 2, "milliseconds": 0}),
-        (pa.array([2**62] * 3, pa.timestamp("s")), "9999-12-31T23:59:59.999999Z"),
+        (pa.array([2**62] * 3, pa.timestamp("s", "UTC")), "9999-12-31T23:59:59.999999Z"),
     ],
     ids=range(10),
 )
@@ -216,7 +216,7 @@ def test_tables_of_unusual_shapes():
     joined = pa.table([[1], [2]], names=["a", "a"])
     for twice in (pd.DataFrame([[1, 2]], columns=["a", "a"]), joined, pa.table({"s": joined.to_struct_array()})):
         with pytest.raises(TocsinError, match="2 columns named 'a'"):
-            matcher.match_many(twice)
+            matcher_of("s.a = 1").match_many(twice)
     for table in (FLIGHTS, ARROW):
         with pytest.raises(ValidationError, match="match_many"):
             matcher.match(table)

@@ -7,6 +7,8 @@ import warnings
 from datetime import UTC, datetime, timedelta
 
 import msgspec
+import pandas as pd
+import pyarrow as pa
 import pytest
 
 import tocsin
@@ -15,7 +17,7 @@ from tests.support.index.golden import DATA, SAVED_PREFIX
 from tocsin import Matcher, ValidationError
 from tocsin.index.segments.record_metadata import metadata_note
 from tocsin.index.segments.stored_subscriptions import StoredSubscriptions
-from tocsin.index.segments.word_usage import uses_stems, uses_words
+from tocsin.index.segments.word_usage import has_changed_meaning, uses_stems
 from tocsin.index.updates import tail
 from tocsin.schemas.codecs.json_codec import decode_subscription, encode_subscription
 
@@ -96,9 +98,7 @@ def test_a_policy_behaves_as_if_only_the_events_in_its_scope_were_sent(seed):
     assert sorted(map(repr, scoped.advance(end))) == sorted(map(repr, plain.advance(end)))
     counts, wanted_counts = (one._alerts.state.all_statistics()[1] for one in (scoped, plain))
     assert counts.tolist() == wanted_counts.tolist()
-    assert counts[:, -3:].any(axis=0).all(), (
-        "some events were late or ignored, and some runs were ended by unrelated events"
-    )
+    assert counts[:, -3:].any(axis=0).all(), "some events were late or ignored, and some runs lapsed"
 
 
 @pytest.mark.parametrize(
@@ -144,8 +144,18 @@ def test_a_run_that_format_9_has_saved_continues_within_its_scope():
     assert [[alert.status for alert in result] for result in results] == [[], ["resolved"]]
 
 
-def test_a_row_has_a_scope_unless_its_cell_is_empty(matcher):
-    matcher.add_many([{"id": "a", "filter": "x = 1", "scope": A}, {"id": "all", "filter": "x = 1", "scope": ""}])
+@pytest.mark.parametrize("cell", ["", None, float("nan")])
+@pytest.mark.parametrize("table", [list, pd.DataFrame, lambda rows: pa.Table.from_pandas(pd.DataFrame(rows))])
+def test_an_empty_cell_in_a_column_of_scopes_is_rejected(matcher, table, cell):
+    with pytest.raises(ValidationError, match="the scope of 'b' is empty; write a filter, or true for all events"):
+        matcher.add_many(
+            table([{"id": "a", "filter": "x = 1", "scope": A}, {"id": "b", "filter": "x = 1", "scope": cell}])
+        )
+    assert matcher.subscriptions() == []
+
+
+def test_a_row_has_a_scope_unless_its_cell_is_true(matcher):
+    matcher.add_many([{"id": "a", "filter": "x = 1", "scope": A}, {"id": "all", "filter": "x = 1", "scope": "TRUE"}])
     assert [one.scope for one in matcher.subscriptions()] == [A, None]
 
 
@@ -203,4 +213,5 @@ def test_a_segment_knows_what_its_scopes_read():
         record(filter="x = 1", scope=scope) for scope in ("\"$headers.t\" = 'a'", "stem(t, 'english') has 'a'")
     )
     assert metadata_note(StoredSubscriptions.of([headers]).bodies)
-    assert (uses_words(StoredSubscriptions.of([words])), uses_stems(words), uses_stems(headers)) == (True, True, False)
+    assert has_changed_meaning(StoredSubscriptions.of([words]), 3, False)
+    assert (uses_stems(words), uses_stems(headers)) == (True, False)

@@ -13,6 +13,7 @@ from tests.support.vocabularies import NOT_FINITE, NUMBERS
 from tocsin.index.events.derived_numbers import CODES, NONE, UNDECIDED, WHOLE, numeric_results
 from tocsin.index.primitives.columns.exact_numbers import ExactNumbers
 from tocsin.schemas.functions.derived import FUNCTIONS, derived_values
+from tocsin.schemas.functions.domains import STRINGS
 from tocsin.schemas.values import INT64_MAX, INT64_MIN, Number
 
 BINARY = ("mod", "add", "subtract", "multiply", "divide")
@@ -64,5 +65,5 @@ def test_every_pair_of_edge_cases_is_exact(function: str) -> None:
 
 def test_the_kernel_supports_every_numeric_function() -> None:
     assert set(CODES) == {
-        name for name, function in FUNCTIONS.items() if function.takes is float and "epoch" not in name
+        name for name, function in FUNCTIONS.items() if function.takes is float and function.returns != STRINGS
     }

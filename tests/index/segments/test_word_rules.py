@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import json
+import pickle
 import shutil
+from functools import partial
 from unittest import mock
 
 import pytest
@@ -21,8 +23,9 @@ from tocsin.index.segments.storage.array_file import FORMAT
 from tocsin.index.updates.rebuilds.compaction import compact, due_merges, stats_of
 from tocsin.index.updates.rebuilds.merge import merge
 from tocsin.index.updates.rebuilds.merge_policy import plan_forced_merge
+from tocsin.index.updates.writer import IndexWriter
 from tocsin.schemas.codecs.json_codec import decode_subscription
-from tocsin.schemas.errors import ValidationError
+from tocsin.schemas.errors import TocsinError, ValidationError
 from tocsin.schemas.functions import analysis, stems, word_parts, words
 from tocsin.schemas.records import Event
 
@@ -134,29 +137,54 @@ def test_an_older_stemmer_counts_as_missing():
         assert stems._package.__wrapped__() is None
 
 
-def test_stored_subscriptions_match_nothing_without_the_stemmer_and_survive_a_merge(stemmed, caplog):
+def test_a_matcher_refuses_stems_without_the_stemmer_and_they_survive_a_merge(stemmed):
+    pickled = pickle.dumps(Matcher.load(stemmed))
     with without_pystemmer():
-        assert ids(Matcher.open(stemmed), "flats") == ["plain"]
-        assert "'negated' and 3 more cannot match: stem needs the package PyStemmer" in caplog.text
         assert due_merges(stemmed) == []
         [plan] = plan_forced_merge(stats_of(latest(stemmed).segments), rewrite=True)
         assert merge(stemmed, plan, BlockEngine())
-        assert [ids(Matcher.open(stemmed), text) for text in ("flats", "house")] == [["plain"], []]
+        for read in (partial(Matcher.open, stemmed), partial(Matcher.load, stemmed), partial(pickle.loads, pickled)):
+            with pytest.raises(TocsinError, match=r"'negated' could not match: stem needs the package.*\[stem\]"):
+                read()
     assert [ids(Matcher.open(stemmed), text) for text in ("flat", "house")] == [["stemmed"], ["negated", "nested"]]
     assert compact(stemmed, BlockEngine())
     assert [entry.segment.stemmer for entry in latest(stemmed).segments] == [stems.version()]
 
 
-def test_pausing_and_resuming_without_the_stemmer_leaves_the_other_subscriptions_matching(stemmed):
+def test_a_refresh_without_the_stemmer_keeps_its_version_while_a_subscription_has_stems(tmp_path):
+    plain, stemmed = (
+        decode_subscription(id_, json.dumps({"filter": STEMMED[id_]}).encode()) for id_ in list(STEMMED)[:2]
+    )
+    writer = IndexWriter(tmp_path)
+    writer.publish([segment.write_segment(tmp_path, BlockEngine(), [plain])], [], {})
+    matcher = Matcher.open(tmp_path)
+    writer.publish([segment.write_segment(tmp_path, BlockEngine(), [stemmed])], [], {})
     with without_pystemmer():
-        matcher = Matcher.load(stemmed)
-        for id_ in STEMMED:
-            for change in (matcher.pause, matcher.resume):
-                change(id_)
-                assert ids(matcher, "flats") == ([] if matcher.get("plain").paused else ["plain"])
+        with pytest.raises(TocsinError, match="'stemmed' could not match"):
+            matcher.refresh()
+        assert len(matcher) == 1
+        writer.publish([], ["stemmed"], {})
+        matcher.refresh()
+        assert ids(matcher, "flats") == ["plain"]
 
 
-def test_a_stem_in_until_stops_only_its_own_subscription_without_the_stemmer(tmp_path):
+def test_deleted_stems_do_not_disturb_their_segment_without_the_stemmer(tmp_path):
+    subscriptions = [decode_subscription(id_, json.dumps({"filter": text}).encode()) for id_, text in STEMMED.items()]
+    writer = IndexWriter(tmp_path)
+    writer.publish([segment.write_segment(tmp_path, BlockEngine(), subscriptions)], [], {})
+    writer.publish([], STEMMED.keys() - {"plain"}, {})
+    with without_pystemmer():
+        matcher = Matcher.load(tmp_path)
+        assert ids(matcher, "flats") == ["plain"]
+        matcher.pause("plain")
+        assert ids(matcher, "flats") == []
+        matcher.resume("plain")
+        assert ids(matcher, "flats") == ["plain"]
+        with pytest.raises(ValidationError, match="needs the package PyStemmer"):
+            matcher.add("stemmed", STEMMED["stemmed"])
+
+
+def test_a_stem_in_until_needs_the_stemmer_too_and_survives_a_merge_without_it(tmp_path):
     matcher = Matcher()
     for id_, text in STEMMED.items():
         matcher.add_many({id_: {"filter": "n = 1", "alert": {"on_change": True, "resolved": True, "until": text}}})
@@ -167,11 +195,12 @@ def test_a_stem_in_until_stops_only_its_own_subscription_without_the_stemmer(tmp
         return {one.id for one in sent[0]}
 
     everyone = notified()
+    assert everyone > {"plain"}
     with without_pystemmer():
-        assert notified() == {"plain"} < everyone
         [plan] = plan_forced_merge(stats_of(latest(tmp_path / "index").segments), rewrite=True)
         assert merge(tmp_path / "index", plan, BlockEngine())
-        assert notified() == {"plain"}
+        with pytest.raises(TocsinError, match="could not match"):
+            notified()
     assert notified() == everyone
 
 

@@ -9,9 +9,8 @@ import pytest
 from tests.support.schemas.avro_records import body, record_of, rejection_of
 from tocsin.schemas.codecs import avro_counting
 from tocsin.schemas.codecs.avro_codec import AvroEventDecoder
-from tocsin.schemas.codecs.event_bodies import encode_attributes, encode_record
+from tocsin.schemas.codecs.event_bodies import encode_record
 from tocsin.schemas.errors import TocsinError
-from tocsin.schemas.functions import structure
 
 NOTHING = record_of(("none", "null"), name="Nothing")
 WITHOUT_BYTES = {"null": "null", "record": record_of(("a", NOTHING), ("b", "Nothing"), name="Pair")}
@@ -86,13 +85,3 @@ def test_the_limit_holds_when_fastavro_passes_the_argument_for_its_own():
     decoder.read_array_start()
     with pytest.raises(ValueError, match="its arrays claim more than 100,048 items"):
         list(decoder.iter_array(True))
-
-
-def test_the_body_of_attributes_reads_each_object_once(monkeypatch):
-    schema = record_of(("m", {"type": "map", "values": "int"}))
-    members = {f"{number}{suffix}": 1 for number in range(50) for suffix in ("", ".scale")}
-    event = AvroEventDecoder(schema, adds_types=True).decode(body(schema, {"m": members}))
-    read, list_members = [], structure._list_members
-    monkeypatch.setattr(structure, "_list_members", lambda fields: read.append(fields) or list_members(fields))
-    assert len(json.loads(encode_attributes(event))) == 100
-    assert len(read) == 2

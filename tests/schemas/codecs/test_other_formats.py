@@ -6,7 +6,7 @@ import msgspec
 import pytest
 
 from tocsin.schemas.errors import ValidationError
-from tocsin.stream.kafka.formats.decoding import Decoding, event_decoder
+from tocsin.stream.records.decoding import Decoding, event_decoder
 
 
 def rejection(value, format_="json"):

@@ -43,7 +43,7 @@ TEXTS = st.recursive(
 def test_the_fast_path_agrees_with_the_parser(text: str) -> None:
     quick = try_parse_cached(text)
     if quick is not None:
-        assert quick == parse_filter(text)
+        assert quick == parse_filter(text, mode="relaxed")
 
 
 PIECES = (
@@ -62,7 +62,7 @@ def test_the_fast_path_agrees_with_the_parser_on_tokens_without_spaces(
     text = f"a = {''.join(before)}and{blank}b = 2{''.join(after)}"
     quick = try_parse_cached(text)
     if quick is not None:
-        assert quick == parse_filter(text)
+        assert quick == parse_filter(text, mode="relaxed")
 
 
 @pytest.mark.parametrize("text", ["a = 1.and b = 2", "a = 1 or.5 < b", "a = 1 and.b = 2", "a = 1.5.or b = 2"])
@@ -283,3 +283,8 @@ def test_the_cache_is_bounded_by_the_size_of_its_texts(monkeypatch: pytest.Monke
     for number in range(100):
         assert cache.parse(text := f"a = '{'x' * 6400}{number}'") == (parse_filter(text), 1.0)
         assert len(cache._predicates) <= 10
+
+
+@pytest.mark.parametrize("text", ["(a in (1, 2) and b not in (3) and c <= 4)^0", "(a > 1 or b = 2)^2 and c = 3"])
+def test_a_weighted_group_needs_no_full_parser(text: str) -> None:
+    assert try_parse_cached(text) == parse_filter(text, mode="relaxed")

@@ -156,4 +156,7 @@ def test_a_character_class_matches_the_listed_characters() -> None:
     assert full_match(glob_regex("[a\\]-]"), "]")
     assert full_match(glob_regex("[a-]"), "-")
     assert full_match(glob_regex("[\\!a]"), "!")
-    assert not full_match(glob_regex("[^a]"), "b")
+    assert [full_match(glob_regex("[^a]"), text) for text in "ab^"] == [False, True, True]
+    assert [full_match(glob_regex(pattern), "^") for pattern in ("[^]", "[a^]", "[\\^a]", "[^^]")] == [True] * 3 + [
+        False
+    ]

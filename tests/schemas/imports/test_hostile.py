@@ -12,7 +12,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from tocsin.schemas.errors import ValidationError
-from tocsin.schemas.expression import Matches
+from tocsin.schemas.expression import Matches, Or
 from tocsin.schemas.functions.patterns import compile_pattern
 from tocsin.schemas.imports.bool_queries import from_bool_query
 from tocsin.schemas.imports.event_patterns import from_event_pattern
@@ -66,6 +66,7 @@ def test_any_regexp_is_self_contained_or_rejected(pattern: str) -> None:
     except ValidationError as error:
         path = error.path
     else:
+        tree = tree.args[0] if isinstance(tree, Or) else tree  # the others test numbers and booleans
         assert isinstance(tree, Matches)
         compile_pattern(tree.pattern.removeprefix("(?s:").removesuffix(")"))
         path = "$.regexp.a"

@@ -4,14 +4,18 @@ import json
 import warnings
 from base64 import b64encode
 from datetime import UTC, datetime
+from functools import partial
 
 import pytest
 
+import tocsin
 from tests.support.schemas.sigma import correlation, matching, pipeline_of, rule, text_of
 from tests.support.stream.console import run_command
-from tocsin import Matcher, TocsinError, ValidationError, from_sigma
+from tocsin import Matcher, TocsinError, ValidationError
 
 pytestmark = [pytest.mark.core, pytest.mark.filterwarnings("ignore::tocsin.AmbiguousQueryWarning")]
+
+from_sigma = partial(tocsin.from_sigma, all_events=True)
 
 ID = "5b0c1c0e-8f0a-4c56-9d3e-0a1b2c3d4e5f"
 
@@ -104,7 +108,7 @@ def test_a_count_over_one_rule_becomes_an_alert_policy(fields, policy):
 
 def test_a_converted_correlation_notifies_when_a_key_reaches_its_count():
     spray = correlation(type="value_count", group_by=["ip"], condition={"gt": 2, "field": "user"})
-    done = run_command("convert", "sigma", "-", stdin=text_of(FAILED, spray))
+    done = run_command("convert", "sigma", "-", "--all-events", stdin=text_of(FAILED, spray))
     record = json.loads(done.stdout)
     matcher = Matcher()
     matcher.add_many({record.pop("id"): record})
@@ -309,7 +313,9 @@ def exclusion(rules, key="user", product="windows"):
     ],
 )
 def test_a_broken_correlation_or_filter_is_reported_and_withholds_its_rules(document, kept, reason):
-    done = run_command("convert", "sigma", "-", stdin=text_of(FAILED, rule({"a": 1}, name="other"), document))
+    done = run_command(
+        "convert", "sigma", "-", "--all-events", stdin=text_of(FAILED, rule({"a": 1}, name="other"), document)
+    )
     assert [json.loads(line)["id"] for line in done.stdout.splitlines()] == kept
     assert (done.returncode, reason in done.stderr) == (1, True)
 
@@ -396,16 +402,25 @@ def test_a_rule_without_a_title_or_a_uuid_can_be_referred_to():
     assert matching(record, [{"a": 1}, {"a": 1, "user": "root"}]) == [{"a": 1}]
 
 
-def test_rules_that_apply_to_every_event_get_one_warning(tmp_path):
-    text = text_of(*(rule({"a": 1}, title=f"R{n}") for n in range(4)), rule({"a|neq": 1}))
-    untied, always = convert_with_warnings(text)[1]
-    assert untied.startswith("no log source")
-    assert untied.endswith("(text: R0; text: R1; text: R2; and 2 more)")
-    assert always.endswith("nearly every event; tie it to its log source (text: Probe)")
-    assert convert_with_warnings(text, log_source={"service": "s"})[1] == [untied, always]
+def test_rules_that_match_nearly_every_event_get_one_warning():
+    text = text_of(*(rule({"a|neq": 1}, title=f"R{n}") for n in range(5)))
+    (always,) = convert_with_warnings(text)[1]
+    assert always.endswith("nearly every event; tie it to its log source (text: R0; text: R1; text: R2; and 2 more)")
     assert convert_with_warnings(text, log_source={"product": "os"})[1] == []
-    steps = pipeline_of(tmp_path, {"type": "add_condition", "conditions": {"os": "windows"}})
-    assert convert_with_warnings(text, steps)[1] == []
+
+
+def test_a_rule_that_would_lose_its_log_source_is_rejected(tmp_path):
+    text = text_of(rule({"a": 1}, logsource={"product": "windows", "category": "process_creation"}))
+    for log_source in (None, {"product": "os"}, {"service": "s"}):
+        with pytest.raises(ValidationError, match=r"'process_creation'.* --log-source category=FIELD.* --all-events"):
+            tocsin.from_sigma(text, log_source=log_source)
+    events = [{"a": 1, "kind": "process_creation"}, {"a": 1, "kind": "network_connection"}]
+    steps = pipeline_of(tmp_path, {"type": "add_condition", "conditions": {"kind": "process_creation"}})
+    for options in ({"log_source": {"category": "kind"}}, {"pipelines": steps}):
+        assert matching(tocsin.from_sigma(text, **options)["Probe"], events) == events[:1]
+    assert matching(tocsin.from_sigma(text, all_events=True)["Probe"], events) == events
+    done = run_command("convert", "sigma", "-", stdin=text)
+    assert (done.returncode, done.stdout, "--all-events" in done.stderr) == (1, "", True)
 
 
 def test_every_log_source_option_applies():

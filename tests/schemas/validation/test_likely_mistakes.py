@@ -19,8 +19,10 @@ from tocsin.schemas.validation.likely_mistakes import MAX_WARNINGS, find_likely_
 def warnings_of(text):
     """Return the warnings of a filter, which its tree must give too."""
     of_text, of_tree = [], []
-    subscription = lint_subscription("s", json.dumps({"filter": text}).encode(), warn=of_text.append)
-    lint_subscription("s", encode_subscription(subscription), warn=of_tree.append)
+    subscription = lint_subscription(
+        "s", json.dumps({"filter": text}).encode(), warn=of_text.append, may_be_stored=True
+    )
+    lint_subscription("s", encode_subscription(subscription), warn=of_tree.append, may_be_stored=True)
     assert of_text == of_tree
     return [message for message in of_text if "this filter" not in message]  # the mistake can make it constant
 
@@ -157,8 +159,6 @@ def test_the_hint_of_a_syntax_error_fits_its_operands(text, message):
         ({"filter": "a in ('02134', '1,000') and `007` = 0.05 and b = 1e-05 and b.05x = 5 -- 007"}, None),
         ({"filter": "hour(at) between 09 and 24 and 0 < month(at) < 13"}, None),
         ({"filter": "a = 1", "alert": {"on_change": True, "until": "a = 02"}}, "in until, 02 is read"),
-        ({"filter": "a = 1", "not_after": "2027-03-08"}, "ends at midnight as that day begins"),
-        ({"expression": {"op": "exists", "attribute": "a"}, "not_after": "2027-03-08"}, "write 2027-03-08T23:59:59"),
         ({"filter": "a = 1", "not_before": "2027-03-08", "not_after": "2027-03-09T00:00:00Z"}, None),
         ({"bool_query": {"range": {"pay": {"gte": 1, "relation": "INTERSECTS"}}}}, "only to a range field"),
         (
@@ -174,8 +174,8 @@ def test_the_hint_of_a_syntax_error_fits_its_operands(text, message):
 def test_a_spelling_that_is_misread_gets_a_warning_from_the_cache_and_from_the_parser(record, message):
     first, cached, parsed = [], [], []
     for found in (first, cached):
-        lint_subscription("s", json.dumps(record).encode(), warn=found.append)
+        lint_subscription("s", json.dumps(record).encode(), warn=found.append, may_be_stored=True)
     with mock.patch.object(FilterCache, "parse", return_value=None):
-        lint_subscription("s", json.dumps(record).encode(), warn=parsed.append)
+        lint_subscription("s", json.dumps(record).encode(), warn=parsed.append, may_be_stored=True)
     assert first == cached == parsed
     assert [message in warning for warning in first] == [True] * (message is not None)

@@ -5,8 +5,8 @@ import pytest
 from tests.support.stream.alerting_job import AlertingJob, match_shards
 from tocsin.stream.alerts import ticker
 from tocsin.stream.commit import task_output
-from tocsin.stream.kafka.encoding import record_times
 from tocsin.stream.queries import pass_planner
+from tocsin.stream.records import record_times
 
 
 @pytest.fixture

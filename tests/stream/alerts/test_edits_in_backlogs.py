@@ -4,7 +4,7 @@ import pytest
 
 from tests.support.alert_workload import MINUTE
 from tests.support.stream.local_log import LocalLog
-from tocsin.stream.kafka.encoding.alert_log import CHANGES_KEY
+from tocsin.stream.records.alert_log import CHANGES_KEY
 
 RUN = {"filter": "x = 1", "alert": {"per": "k", "on_change": True, "resolved": True}}
 LIMIT = {"filter": "x = 1", "alert": {"per": "k", "sum": "amount", "over": 1000, "within": "1h"}}
@@ -68,6 +68,15 @@ def test_a_waiting_event_ends_the_run_of_the_edited_policy_alone(edit, tmp_path)
     assert log.statuses()[3:] == [("other", "resolved", 1)]
 
 
+@pytest.mark.parametrize("scope", [None, "k exists"])
+@pytest.mark.parametrize("text", ["x = 1 or y = 1", "x exists"])
+def test_a_waiting_event_needs_only_the_attributes_of_the_filter_that_it_missed(text, scope, tmp_path):
+    log = in_backlog(tmp_path, {"s": RUN | {"scope": scope}}, {"x": 1}, {}, {"x": 1}, {"x": 0, "y": 0}, {"x": 1})
+    log.subscribe({"s": RUN | {"filter": text, "scope": scope}})
+    log.batch()
+    assert log.statuses() == [("s", "firing", 0), ("s", "resolved", 3), ("s", "firing", 4)]
+
+
 def test_a_longer_validity_does_not_let_an_event_beyond_the_old_one_end_the_run(tmp_path):
     expiring = RUN | {"not_after": "1970-01-01T00:05:30Z"}
     log = in_backlog(tmp_path, {"s": expiring}, {"x": 1}, {"x": 1})
@@ -78,7 +87,7 @@ def test_a_longer_validity_does_not_let_an_event_beyond_the_old_one_end_the_run(
 
 @pytest.mark.parametrize("end", ["1970-01-01T01:00:00Z", "1970-01-01T03:00:00Z", None])
 def test_another_validity_that_covers_the_same_events_keeps_the_order_of_time(end, tmp_path):
-    log = in_backlog(tmp_path, {"s": RUN | {"not_after": "1970-01-01T02:00:00Z"}}, {"x": 1}, {}, {"x": 1})
+    log = in_backlog(tmp_path, {"s": RUN | {"not_after": "1970-01-01T02:00:00Z"}}, {"x": 1}, {"x": 0}, {"x": 1})
     log.subscribe({"s": RUN | {"not_after": end}})
     assert log.alerts == []
     log.batch()

@@ -9,9 +9,10 @@ from confluent_kafka import Producer
 
 from tests.e2e.harness import quiet
 from tests.support.pinned import version_of_batch
-from tests.support.stream.alerting_job import COOLDOWN
+from tests.support.stream.alerting_job import COOLDOWN, START_MILLIS
 from tests.support.waiting import wait_for
 from tocsin.stream.alerts import policy_versions
+from tocsin.stream.alerts.clock import GRACE
 from tocsin.stream.base.common.offsets import SourceTopics
 from tocsin.stream.base.config.query_names import alert_topic_of
 from tocsin.stream.driver import first_load
@@ -79,3 +80,25 @@ def test_a_scheduled_run_waits_for_the_transactions_that_are_open_at_its_start(j
     assert f"an open transaction in partition 1 of {topic}, at offset 0" in logged.pop()
     first_load.await_transactions(*arguments)
     assert (run.ends.of(topic)[1] > 0, logged) == (True, [])
+
+
+def test_the_first_period_of_a_run_starts_at_the_stored_clock(job_with):
+    job = job_with()
+    job.subscribe({"first": COOLDOWN})
+    job.publish(0, {"x": 1})
+    job.start().batch()
+    job.run.advance(10)
+    job.publish(0, {"x": 1})
+    job.run.batch()
+    job.run.settle()
+    assert job.start().feed.time_batch({}, {}).since == (START_MILLIS + 600_000) * 1000 + GRACE
+
+
+def test_a_job_that_groups_warns_of_policies_with_the_label(job_with):
+    job = job_with("job.group_by=user")
+    job.start()
+    for labels in ({"team": "a"}, {"user": "a"}, {"user": "b"}):
+        job.subscribe({"s": COOLDOWN | {"labels": labels}})
+        job.publish(0, {"x": 1})
+        job.run.batch()
+        assert sum("group_by does not limit" in line for line in job.run.log) == ("user" in labels)

@@ -26,7 +26,7 @@ from tocsin.stream.alerts.waiting import Waiting
 from tocsin.stream.apps.cli.admin.alerts_reset import alerts_reset
 from tocsin.stream.base.config.query_names import ALERTS, alert_topic_of, group_of
 from tocsin.stream.kafka import clients
-from tocsin.stream.kafka.encoding.alert_log import ChangeList, Marker, Matches, Message, Start
+from tocsin.stream.records.alert_log import ChangeList, Marker, Matches, Message, Start
 
 REMEDY = "install the release that wrote it"
 LATER = layout.CURRENT_RULES + 1

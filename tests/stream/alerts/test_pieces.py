@@ -11,16 +11,24 @@ from types import SimpleNamespace
 import msgspec
 import pytest
 
-from tests.support.alert_workload import MINUTE, as_oracle_alert, by_key, random_event, random_filter, random_policy
+from tests.support.alert_workload import (
+    MINUTE,
+    as_oracle_alert,
+    by_key,
+    random_event,
+    random_filter,
+    random_policy,
+    uncapped,
+)
 from tests.support.seeds import seeds
 from tests.support.stream.alerting_job import START_MILLIS, Frame
 from tests.support.stream.local_log import TOPIC, LocalLog
 from tests.support.stream.worker_tasks import run_tasks
 from tocsin.schemas.codecs.notification_codec import NO_TIMESTAMP
 from tocsin.stream.alerts import feed
-from tocsin.stream.kafka.formats.batch_time import BatchTime
-from tocsin.stream.kafka.formats.rows import Kind
-from tocsin.stream.kafka.formats.transaction_parts import rows_of
+from tocsin.stream.records.batch_time import BatchTime
+from tocsin.stream.tasks.rows import Kind
+from tocsin.stream.tasks.transaction_parts import rows_of
 
 SECOND, HOUR = MINUTE // 60, 60 * MINUTE
 NOW, RECORDS = 1_000 * HOUR, 240
@@ -47,7 +55,8 @@ def match_in_pieces(log, cuts, rng):
 def random_log(folder, seed, partitions, shards, unusable_share, period):
     rng, ends = random.Random(seed), {TOPIC: {0: RECORDS, 1: RECORDS}}
     log = LocalLog(folder, partitions, shards, time=BatchTime(NOW - period, NOW, {}, ends))
-    policies = {f"p{n}": {"filter": random_filter(rng), "alert": random_policy(rng)} for n in range(12)}
+    limit = uncapped if 0 < unusable_share < 1 else dict  # among strays, only the order within a key is defined
+    policies = {f"p{n}": {"filter": random_filter(rng), "alert": limit(random_policy(rng))} for n in range(12)}
     log.subscribe(policies | {"changed": CHANGED, "plain": {"filter": "x > 1"}}, NOW - HOUR)
     for partition in range(partitions):
         for time in sorted(NOW - SECOND * rng.randrange(3600) for _ in range(RECORDS)):

@@ -10,7 +10,7 @@ from tests.support.stream.local_log import LocalLog
 from tocsin import Matcher
 from tocsin.index.alerts.compaction import MIN_FULL_BYTES
 from tocsin.index.alerts.layout import ENTRY_BYTES
-from tocsin.stream.kafka.encoding.alert_log import CHANGES_KEY, ChangeList
+from tocsin.stream.records.alert_log import CHANGES_KEY, ChangeList
 from tocsin.testing import MemoryClient
 
 COOLDOWN = {"per": "k", "cooldown": "1h"}

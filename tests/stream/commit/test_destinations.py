@@ -17,15 +17,16 @@ from tests.support.stream.routing import Record, draw_records
 from tocsin.stream.base.config.query_names import alert_topic_of, state_topic_of
 from tocsin.stream.commit import task_output
 from tocsin.stream.commit.budget import SLOW, TransactionBudget
+from tocsin.stream.commit.destination_checks import FailedRecords
 from tocsin.stream.commit.record_writer import Overdue, RecordWriter
 from tocsin.stream.kafka import destinations
 from tocsin.stream.kafka.destinations import Demand
-from tocsin.stream.kafka.formats import rows
-from tocsin.stream.kafka.formats.rows import Kind
 from tocsin.stream.kafka.partitioners import partition_of
 from tocsin.stream.kafka.producer import Producer
 from tocsin.stream.kafka.topic_descriptions import TopicDescriptions
 from tocsin.stream.kafka.topics import create_alert_topic
+from tocsin.stream.tasks import rows
+from tocsin.stream.tasks.rows import Kind
 
 NOW = time.time_ns() // 1_000_000
 DAY = 86_400_000  # the tests may run hours after they were collected
@@ -260,7 +261,7 @@ def test_a_destination_is_blamed_for_a_record_that_the_producer_refuses_at_once(
     name = f"{router.prefix}a"
     producer = Producer({"bootstrap.servers": router.servers, "message.max.bytes": 2000})
     with router.start():
-        writer = RecordWriter(router.settings, router.output.topics, producer)
+        writer = RecordWriter(router.settings, router.output.topics, producer, FailedRecords())
         writer.checks.prepare(Demand(frozenset([name])))
         with pytest.raises(KafkaException):
             writer.write([(Kind.FORWARDED, sent.key, msgspec.msgpack.encode((name, None, router.original(sent, 0))))])

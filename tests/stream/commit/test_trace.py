@@ -10,7 +10,7 @@ import pytest
 
 from tocsin.stream.commit import failpoints
 from tocsin.stream.commit.trace import TRACE, VARIABLE, BatchTrace
-from tocsin.stream.kafka.formats.rows import Counts
+from tocsin.stream.tasks.rows import Counts
 
 
 def test_each_batch_writes_a_line_with_its_failpoint_times(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -15,7 +15,7 @@ from tocsin.stream.state.subscription_state import SubscriptionState
 @pytest.mark.parametrize("has_begun", [False, True])
 def test_the_auditor_ends_while_it_waits_for_a_blocked_micro_batch(has_begun, monkeypatch):
     monkeypatch.setattr(auditor, "INTERVAL_SECONDS", 0.0)
-    state = SubscriptionState(StateStore(None), mock.Mock(), mock.Mock(), reconciler=mock.Mock())
+    state = SubscriptionState(StateStore(None), *(mock.Mock() for _ in range(7)))
     progress, recorded, blocked, running = IndexProgress(0, {}), threading.Event(), threading.Event(), ExitStack()
 
     def record(_):

@@ -40,7 +40,9 @@ def watched(tmp_path: Path) -> Iterator[Callable[[str], Compactor]]:
     made: list[Compactor] = []
 
     def of(program: str) -> Compactor:
-        made.append(Compactor(tmp_path / "index", tmp_path / "log" / "output", merged=lambda _: None))
+        made.append(
+            Compactor(tmp_path / "index", tmp_path / "log" / "output", "block", "words", print, print, "", False)
+        )
         made[-1]._command = [sys.executable, "-c", program]
         return made[-1]
 
@@ -90,7 +92,9 @@ def test_backoff_resets_after_a_merge_or_a_minute_of_uptime(clock: Clock, watche
 
 def test_warnings_of_merges_reach_the_log(tmp_path):
     logged, merged = [], []
-    process = Compactor(tmp_path / "index", tmp_path / "output", merged=merged.append, log=logged.append)
+    process = Compactor(
+        tmp_path / "index", tmp_path / "output", "block", "words", merged.append, logged.append, "", False
+    )
     process._command = [sys.executable, "-c", f"print('warning: subscription x'); {MERGES}"]
     with process:
         wait_for(lambda: merged, 30)

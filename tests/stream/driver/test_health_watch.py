@@ -11,11 +11,13 @@ from tests.support.waiting import wait_for
 from tocsin.schemas.errors import TocsinError
 from tocsin.stream.base.config.settings import load_settings
 from tocsin.stream.commit.budget import TransactionBudget
+from tocsin.stream.commit.fallback import Failure, Fallback
 from tocsin.stream.commit.progress import IndexProgress
 from tocsin.stream.driver import batch_watch, health_watch
 from tocsin.stream.driver.batch_watch import BatchWatch
 from tocsin.stream.driver.context import JobContext
 from tocsin.stream.driver.health_watch import HealthWatch, ThreadWatch
+from tocsin.stream.kafka import acknowledged
 from tocsin.stream.monitoring import stalls
 from tocsin.stream.monitoring.instances import Instance, StalledBatch
 
@@ -45,6 +47,7 @@ class Watched:
         self.progress, self.running, output = IndexProgress(1, {0: 2}), [None, None], SimpleNamespace(committed={})
         output.budget, output.describe_delays, self.steps = TransactionBudget(60, 1), list, 0
         prepared = SimpleNamespace(progress=self.progress, subscriptions_output=output, events_output=output)
+        prepared.fallback = self.fallback = Fallback()
         self.health = HealthWatch(self.context, None, self.jvm)
         queries = SimpleNamespace(running_batches=lambda: self.running)
         self.health.batches = BatchWatch(self.context, prepared, queries, work=self)
@@ -262,3 +265,36 @@ def test_the_status_says_why_a_micro_batch_is_being_retried(tmp_path, monkeypatc
         watched.progress.postponements = reasons
         watched.run(1)
         assert watched.context.state.output_delays == list(reasons.values())
+
+
+@pytest.mark.parametrize("is_scheduled", [False, True])
+def test_an_open_transaction_is_no_stall_until_it_hangs_and_never_causes_a_takeover(job, monkeypatch, is_scheduled):
+    monkeypatch.setattr(acknowledged, "time", SimpleNamespace(monotonic=lambda: job.now))
+    state, awaited = job.context.state, acknowledged.OpenTransaction("subscriptions", {1: 40}, since=0.0)
+    job.running, job.context.available_now = [None, 7], is_scheduled
+    state.enter("matching", ready=True)
+    with job.health.candidacy() as election:
+        job.run(15 * 60, lambda: job.progress.note_transaction(awaited))
+        assert (state.health().alive, state.health().output_delays) == (True, [awaited.describe()])
+        job.run(5 * 60, lambda: job.progress.note_transaction(awaited))
+    assert (state.health().alive, election.has_resigned) == (False, False)
+    assert "kafka-transactions.sh --bootstrap-server BROKER abort" in state.health().state
+    assert job.context.stop.begin.call_count == is_scheduled
+    assert [line.partition(":")[0] for line in job.log] == ["warning", *["error"] * (not is_scheduled)]
+    job.progress.note_transaction(None)
+    job.run(1)
+    assert (state.health().alive, state.health().output_delays) == (True, [])
+
+
+def test_a_fallback_shows_in_the_log_the_status_and_a_metric(job):
+    def read_metric():
+        return job.context.instruments.registry.get_sample_value("tocsin_commit_fallback", {"cause": "login"})
+
+    job.fallback.begin(Failure("login", "ssl.ca.location failed"))
+    job.run(3)
+    [delay] = job.context.state.output_delays
+    assert "ssl.ca.location failed" in delay
+    assert (job.log, read_metric()) == ([f"warning: {delay}"], 1)
+    job.fallback.forget()
+    job.run(1)
+    assert (job.context.state.output_delays, read_metric()) == ([], 0)

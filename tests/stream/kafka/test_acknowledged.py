@@ -1,7 +1,8 @@
-"""Events wait for open transactions on the subscriptions topic, for a bounded time and once per transaction."""
+"""Events wait for open transactions on the subscriptions topic, or with a limit once per transaction."""
 
 from __future__ import annotations
 
+import math
 import threading
 import time
 import uuid
@@ -17,6 +18,7 @@ from tocsin.schemas.errors import TocsinError
 from tocsin.stream.base.common.offsets import Offsets
 from tocsin.stream.base.config.settings import load_settings
 from tocsin.stream.commit.progress import IndexProgress, Stopping
+from tocsin.stream.kafka import acknowledged
 from tocsin.stream.kafka.acknowledged import AcknowledgedEnd
 from tocsin.stream.kafka.clients import BrokerMetadata
 from tocsin.stream.kafka.topic_identity import fetch_identity
@@ -40,7 +42,15 @@ class Topic:
         self.transactional.init_transactions(60)
 
     def end(self, patience: float) -> AcknowledgedEnd:
-        return AcknowledgedEnd(self.ends, self.source, patience, self.progress.sleep, self.logged.append)
+        return AcknowledgedEnd(
+            self.ends,
+            self.source,
+            patience,
+            self.progress.sleep,
+            self.logged.append,
+            "open_transaction_seconds",
+            self.progress.note_transaction,
+        )
 
     def write(self, producer: Producer, partition: int = 0) -> None:
         """Write a record and have it acknowledged."""
@@ -140,6 +150,22 @@ def test_long_transaction_is_skipped_after_the_timeout_and_logged_once(topic: To
     topic.transactional.abort_transaction(60)
     request.wait()
     assert len(topic.logged) == 1
+
+
+def test_without_a_limit_the_wait_is_reported_and_counts_as_progress(topic: Topic, monkeypatch) -> None:
+    monkeypatch.setattr(acknowledged, "NOTICE_SECONDS", 0.0)
+    topic.write(topic.plain)
+    topic.open()
+    request = PendingRequest(topic.end(math.inf))
+    wait_for(lambda: topic.progress.awaited_steps > 3, LONG)
+    awaited = topic.progress.open_transaction
+    assert f"on {topic.name} (partition 0 at offset 1)" in awaited.describe()
+    assert awaited.describe_hang() is None
+    hanging = awaited._replace(since=time.monotonic() - 16 * 60).describe_hang()
+    assert f"BROKER abort --topic {topic.name} --partition 0 --start-offset 1" in hanging
+    topic.transactional.abort_transaction(60)
+    request.wait()
+    assert (request.answer, topic.progress.open_transaction) == ({0: 3, 1: 0}, None)
 
 
 def test_stop_interrupts_the_wait(topic: Topic) -> None:

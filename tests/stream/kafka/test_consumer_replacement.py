@@ -4,12 +4,13 @@ import uuid
 from contextlib import closing
 
 import pytest
-from confluent_kafka import KafkaException, Producer
+from confluent_kafka import Consumer, KafkaException, Producer
 
 from tests.e2e.harness import quiet
 from tests.support.stream.brokers import Broker
+from tests.support.stream.mock_cluster import mock_cluster
 from tests.support.stream.own_topics import settings_of_its_own
-from tocsin.stream.kafka import clients
+from tocsin.stream.kafka import clients, ranges
 from tocsin.stream.kafka.ranges import PartitionReader
 
 
@@ -39,6 +40,16 @@ def test_a_new_consumer_resumes_after_markers_and_aborted_records(broker):
         write(b"second", producer.commit_transaction)
         reader.replace_consumer_if(lambda _: True)
         assert read_to(6) == [b"second"]
+
+
+def test_a_new_consumer_has_the_present_credentials(monkeypatch):
+    opened = []
+    monkeypatch.setattr(ranges, "Consumer", lambda given: opened.append(given["client.id"]) or Consumer(given))
+    with mock_cluster() as cluster:
+        configuration = quiet(cluster.bootstrap_servers) | {"group.id": "g", "client.id": "old"}
+        with closing(PartitionReader(configuration, {})) as reader:
+            reader.replace_consumer_if(lambda _: True, lambda: {"client.id": "renewed"})
+    assert opened == ["old", "renewed"]
 
 
 @pytest.mark.exhaustive  # starts a broker twice

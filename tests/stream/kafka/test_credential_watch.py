@@ -3,6 +3,7 @@
 import os
 import threading
 import time
+from contextlib import closing
 from itertools import count
 
 import pytest
@@ -12,6 +13,7 @@ import tocsin
 from tests.support.stream.mock_cluster import mock_cluster
 from tests.support.waiting import wait_for
 from tocsin.schemas.errors import TocsinError
+from tocsin.schemas.state_errors import RetriableError
 from tocsin.stream.base.common import deadline
 from tocsin.stream.base.config.settings import load_settings
 from tocsin.stream.kafka import clients, logins, renewal, token_callback
@@ -123,6 +125,25 @@ def test_the_status_keeps_its_figures_beside_a_failed_login(tmp_path, monkeypatc
         kept.close()
     assert len(status.groups) == 2
     assert status.kafka.endswith("check the credentials in kafka.client: the new key is faulty")
+
+
+def test_the_status_keeps_its_clients_until_they_lose_the_brokers():
+    with mock_cluster() as cluster, closing(StatusClients(settings_with(servers=cluster.bootstrap_servers))) as kept:
+        with kept.connected() as first:
+            pass
+        with pytest.raises(RetriableError), kept.connected() as second:
+            raise RetriableError("the brokers do not answer")
+        with kept.connected() as third:
+            assert first is second is not third
+
+
+def test_the_credentials_are_read_once_in_each_interval(secret, monkeypatch):
+    monkeypatch.setattr(renewal, "CHECK_SECONDS", 3600.0)
+    reads, resolve = [], renewal.resolve_table
+    monkeypatch.setattr(renewal, "resolve_table", lambda *given: reads.append(given) or resolve(*given))
+    watch = CredentialWatch(settings_with(f"client.id={secret.parent.name}"))
+    assert [watch.generation() for _ in range(5)] == [0] * 5
+    assert len(reads) == 1
 
 
 def test_a_client_that_is_never_replaced_still_reports_its_failure(monkeypatch):

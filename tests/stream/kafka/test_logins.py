@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import socketserver
+import struct
 import time
 from concurrent.futures import ThreadPoolExecutor
 from itertools import count
@@ -11,9 +13,11 @@ from typing import Any
 import pytest
 
 from tocsin.schemas.errors import TocsinError
+from tocsin.schemas.state_errors import RetriableError
 from tocsin.stream.base.config.settings import Settings, load_settings
 from tocsin.stream.kafka import clients, token_callback
 from tocsin.stream.kafka.java_properties import java_properties
+from tocsin.stream.kafka.logins import login_clause
 from tocsin.stream.kafka.token_callback import TokenCallback
 from tocsin.stream.monitoring.instruments import Instruments
 from tocsin.stream.monitoring.stalls import StallDetector
@@ -142,3 +146,36 @@ def test_a_stall_with_a_known_cause_blames_no_subscription() -> None:
 
     assert warning("a login has failed").endswith(" s; a login has failed")
     assert "costly subscription" in warning("")
+
+
+class CutLogin(socketserver.StreamRequestHandler):
+    """Speaks just enough of Kafka's protocol to begin a login, and hangs up at the server's ``last`` request."""
+
+    API_VERSIONS, HANDSHAKE, AUTHENTICATE = 18, 17, 36
+
+    def handle(self):
+        while size := self.rfile.read(4):
+            request = self.rfile.read(int.from_bytes(size))
+            if (key := int.from_bytes(request[:2])) == self.server.last:
+                self.server.was_cut = True
+                return
+            apis = b"".join(struct.pack(">hhhb", api, 0, 1, 0) for api in (3, self.HANDSHAKE, self.AUTHENTICATE))
+            body = b"\0\0\4" + apis + bytes(5) if key == self.API_VERSIONS else b"\0\0\0\0\0\1\0\5PLAIN"
+            self.wfile.write(struct.pack(">i", 4 + len(body)) + request[4:8] + body)
+
+
+@pytest.mark.parametrize("last", [CutLogin.HANDSHAKE, CutLogin.AUTHENTICATE])
+def test_a_connection_that_is_cut_during_the_login_is_an_outage(last):
+    with socketserver.ThreadingTCPServer(("127.0.0.1", 0), CutLogin) as server, ThreadPoolExecutor(1) as pool:
+        server.last, server.was_cut = last, False
+        pool.submit(server.serve_forever, 0.05)
+        login = "security.protocol=SASL_PLAINTEXT", "sasl.mechanism=PLAIN", "sasl.username=me", "sasl.password=secret"
+        given = [f"kafka.bootstrap_servers=127.0.0.1:{server.server_address[1]}"]
+        settings = load_settings(None, given + [f"kafka.client.{one}" for one in login], {})
+        try:
+            with pytest.raises(RetriableError):
+                clients.connect(settings, 1.5)
+        finally:
+            server.shutdown()
+    assert server.was_cut
+    assert login_clause(settings) == ""

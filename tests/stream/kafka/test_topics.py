@@ -9,6 +9,7 @@ from typing import Any
 import pytest
 from confluent_kafka import Producer
 from confluent_kafka.admin import AdminClient, ConfigResource, NewTopic, ResourceType
+from msgspec.structs import replace
 
 from tests.support.waiting import wait_for
 from tocsin.schemas.errors import TocsinError
@@ -121,3 +122,23 @@ def test_a_refused_deletion_is_not_blamed_on_a_permission(settings):
     client.create_topics([NewTopic(name, 1, 1, config={"cleanup.policy": "compact"})])[name].result()
     with pytest.raises(TocsinError, match=r"keeps growing .*; alerts are not affected"):
         delete_records(settings, 0)
+
+
+@pytest.mark.parametrize(
+    ("source", "expected"),
+    [
+        ({"retention.ms": str(365 * topics.DAY_MS)}, 372 * topics.DAY_MS),
+        ({"retention.ms": "-1"}, -1),
+        ({"cleanup.policy": "compact"}, -1),
+    ],
+    ids=str,
+)
+def test_a_topic_for_copies_of_events_keeps_them_longer_than_their_source(settings, source, expected):
+    client, names = clients.admin(settings), settings.topics
+    client.create_topics([NewTopic(names.events, 1, config=source)])[names.events].result(30)
+    wait_for(lambda: names.events in client.list_topics(timeout=30).topics, 30)
+    own = replace(names, outputs=f"{names.events}.eu", unmatched=f"{names.events}.rest")
+    topics.ensure_topics(replace(settings, topics=own, job=replace(settings.job, emit="forward")))
+    created = [own.outputs, own.unmatched, own.notifications, own.dead_letters]
+    found = [int(topics._describe(client, settings, name)["retention.ms"]) for name in created]
+    assert found == [expected] * 3 + [topics.WEEK_MS]

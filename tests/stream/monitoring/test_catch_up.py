@@ -8,10 +8,10 @@ from types import SimpleNamespace
 
 import pytest
 
-from tocsin.stream.kafka.formats.rows import Counts
 from tocsin.stream.monitoring.catch_up import CatchUp, format_catch_up
 from tocsin.stream.monitoring.metrics import MetricsSnapshot, format_line
 from tocsin.stream.monitoring.reporter import Reporter
+from tocsin.stream.tasks.rows import Counts
 
 
 def test_the_time_left_is_the_lag_over_the_rate_at_which_it_shrinks() -> None:

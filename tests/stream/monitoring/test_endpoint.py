@@ -27,13 +27,13 @@ from tocsin.schemas.errors import TocsinError
 from tocsin.stream.base.common import deadline
 from tocsin.stream.base.common.lock import LockHolder
 from tocsin.stream.commit.output import CommitResult
-from tocsin.stream.kafka.formats.rows import MAX_TIMESTAMPS, Counts, timestamp_counts
 from tocsin.stream.monitoring import lag_gauges
 from tocsin.stream.monitoring.endpoint import Endpoint, JobState, parse_listen
 from tocsin.stream.monitoring.instruments import LATENCY_SECONDS, Instruments
 from tocsin.stream.monitoring.metrics import Metrics
 from tocsin.stream.monitoring.status import _rates, locate_endpoint, quantile
 from tocsin.stream.monitoring.weighted_histogram import WeightedHistogram
+from tocsin.stream.tasks.rows import MAX_TIMESTAMPS, Counts, timestamp_counts
 
 DASHBOARD = Path(__file__).parents[3] / "deploy" / "grafana-dashboard.json"
 

@@ -7,9 +7,9 @@ from collections import Counter
 import pytest
 
 from tocsin.stream.commit.output import CommitResult
-from tocsin.stream.kafka.formats.rows import Counts
 from tocsin.stream.monitoring.instruments import Instruments
 from tocsin.stream.monitoring.metrics import Metrics, MetricsSnapshot, format_line
+from tocsin.stream.tasks.rows import Counts
 
 pytestmark = pytest.mark.core
 

@@ -6,9 +6,9 @@ import pytest
 
 from tests.support.stream.ratification import logged_command
 from tocsin.stream.base.config.settings import load_settings
-from tocsin.stream.kafka.formats.rows import Counts, Finding
 from tocsin.stream.monitoring.instruments import Instruments
 from tocsin.stream.monitoring.ratification import LINES_PER_MINUTE, FindingLog
+from tocsin.stream.tasks.rows import Counts, Finding
 
 
 def lines_of(ids, *overrides):

@@ -9,10 +9,15 @@ from pathlib import Path
 
 import pytest
 
+from tocsin.stream.base.config.job_log import JobLog, stderr_logger
 from tocsin.stream.base.config.log_format import LogFormat, report_error
 from tocsin.stream.monitoring.instruments import Instruments
 from tocsin.stream.monitoring.metrics import Metrics
 from tocsin.stream.monitoring.reporter import Reporter
+
+
+def reporter_to(file, log_format="text"):
+    return Reporter(1.0, str(file), JobLog(stderr_logger(log_format)))
 
 
 def report(reporter: Reporter) -> None:
@@ -21,7 +26,7 @@ def report(reporter: Reporter) -> None:
 
 def test_each_report_appends_one_line(tmp_path: Path) -> None:
     file = tmp_path / "metrics.jsonl"
-    reporter = Reporter(1.0, str(file))
+    reporter = reporter_to(file)
     report(reporter)
     report(reporter)
     assert [json.loads(line)["lag"] for line in file.read_text().splitlines()] == [0, 0]
@@ -29,7 +34,7 @@ def test_each_report_appends_one_line(tmp_path: Path) -> None:
 
 def test_unwritable_metrics_file_is_logged_once_per_outage(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     file = tmp_path / "metrics.jsonl"
-    reporter = Reporter(1.0, str(file))
+    reporter = reporter_to(file)
 
     def complaints() -> int:
         return " ".join(capsys.readouterr().err.split()).count(f"cannot append to {file}")
@@ -52,7 +57,7 @@ def test_unwritable_metrics_file_is_logged_once_per_outage(tmp_path: Path, capsy
 def test_closed_or_full_stderr_does_not_stop_the_job(
     log_format: LogFormat, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    reporter = Reporter(1.0, str(tmp_path / "metrics.jsonl"), log_format)
+    reporter = reporter_to(tmp_path / "metrics.jsonl", log_format)
     read, write = os.pipe()
     os.close(read)
     with os.fdopen(write, "w") as nobody, Path("/dev/full").open("w") as full:

@@ -8,11 +8,11 @@ from confluent_kafka.admin import AdminClient, NewTopic
 from tests.support.stream.record_batch import publish_record_batch
 from tocsin.stream.base.config.settings import load_settings
 from tocsin.stream.kafka import clients
-from tocsin.stream.kafka.formats.spool import inline_share
 from tocsin.stream.queries import batch_size
 from tocsin.stream.queries.batch_size import MAX_EVENTS, MIN_EVENTS, BatchSize, next_limit
 from tocsin.stream.queries.query_plans import QueryPlan
 from tocsin.stream.queries.running_queries import start_query
+from tocsin.stream.tasks.spool import inline_share
 
 
 @pytest.mark.parametrize(

@@ -15,9 +15,9 @@ from tocsin.index.segments.manifest import latest, read_manifest
 from tocsin.index.segments.pins import pinned_versions
 from tocsin.index.updates.rebuilds.garbage import collect
 from tocsin.stream.commit import failpoints
-from tocsin.stream.kafka.formats import rows
 from tocsin.stream.monitoring.status import status_of
 from tocsin.stream.queries import driver_limit, recent_records, subscription_query
+from tocsin.stream.tasks import rows
 from tocsin.stream.workers import indexer
 
 

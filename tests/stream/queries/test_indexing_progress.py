@@ -12,9 +12,9 @@ from tests.support.waiting import wait_for
 from tocsin.index.engines.block.building.compiler.mode_scores import ModeReader
 from tocsin.schemas.errors import TocsinError
 from tocsin.stream.commit import progress as progress_module
-from tocsin.stream.kafka.formats import pieces, spool
 from tocsin.stream.queries.indexing_watch import IndexingWatch
 from tocsin.stream.state.store import StateStore
+from tocsin.stream.tasks import pieces, spool
 from tocsin.stream.workers import indexer, task_progress
 
 TIMEOUT, STEP = 120, 50

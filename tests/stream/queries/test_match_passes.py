@@ -16,13 +16,13 @@ def run(log, whole_fails):
         def _read_whole(self):
             return None
 
-        def _plan(self, planner, finish, frame):
+        def _plan(self, finish, frame):
             if self.pieces or whole_fails:
                 raise RuntimeError("Some data may have been lost")
             return SimpleNamespace(toArrow=lambda: SimpleNamespace(to_batches=list))
 
     query = SimpleNamespace(progress=IndexProgress(0, {}), say=log.append)
-    tuner = Tuner(SourceTopics.of("events"), BatchSize(), log.append, tasks_commit=True)
+    tuner = Tuner(SourceTopics.of("events"), BatchSize(), log.append, always_shuffles=True)
     return list(Passes(query, None, 0, {}, None, None, tuner, pieces=2).each(print))
 
 

@@ -19,10 +19,10 @@ from tocsin.schemas.errors import TocsinError
 from tocsin.stream.base.config.settings import Settings, load_settings
 from tocsin.stream.commit.checkpoint import UnreadableCheckpoint, batch_start_offsets
 from tocsin.stream.kafka import clients, ranges
-from tocsin.stream.kafka.formats import pieces
 from tocsin.stream.queries import reread
 from tocsin.stream.queries.reread import Rereader, read_ranges
 from tocsin.stream.spark.heartbeat import beat
+from tocsin.stream.tasks import pieces
 
 if TYPE_CHECKING:
     from pyspark.sql import SparkSession

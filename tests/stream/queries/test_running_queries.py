@@ -161,10 +161,10 @@ def test_jvm_exit_is_reported_instead_of_its_symptoms_and_requests_a_stop(
         job.stop.done()
 
 
-def test_shutdown_stops_queries_then_outputs_then_spark_and_interrupts_waits(job: Job) -> None:
+def test_shutdown_stops_queries_then_outputs_and_interrupts_waits(job: Job) -> None:
     first, _ = job.run("subscriptions", lambda *_: None), job.run("events", lambda *_: None)
-    job.queries.shut_down()
-    assert job.order == ["query subscriptions", "query events", "output 1", "output 2", "spark"]
+    job.queries.stop_queries()
+    assert job.order == ["query subscriptions", "query events", "output 1", "output 2"]
     with pytest.raises(Stopping):
         job.progress.sleep(30)
     with pytest.raises(Stopping):

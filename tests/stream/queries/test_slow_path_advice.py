@@ -2,8 +2,8 @@
 
 import pytest
 
-from tocsin.stream.kafka.formats.rows import Counts
 from tocsin.stream.queries.advice import SlowPathAdvice
+from tocsin.stream.tasks.rows import Counts
 
 
 @pytest.mark.parametrize(("is_backlog", "slow", "lines"), [(True, 500, 1), (True, 20, 0), (False, 1000, 0)])

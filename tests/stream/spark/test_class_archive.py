@@ -33,12 +33,7 @@ def archive(environment):
 
 
 @each_damage
-@pytest.mark.parametrize("has_checksum", [True, False], ids=["present note", "note of 0.7.0"])
-def test_a_damaged_archive_is_left_out_with_one_line(archive, caplog, kind, has_checksum):
-    if not has_checksum:
-        archive.with_suffix(".attempt").write_bytes(archived_classes._describe_inputs())
-        for file in archive.parent.iterdir():
-            os.utime(file, (0, 0))
+def test_a_damaged_archive_is_left_out_with_one_line(archive, caplog, kind):
     assert archive_options() == (f"-XX:SharedArchiveFile={archive}",)
     damage(archive, kind)
     assert archive_options() == ()

@@ -92,7 +92,7 @@ def test_a_python_that_cannot_run_the_workers_is_rejected():
 
 
 def test_the_users_jars_and_jvm_options_are_added_to_tocsins():
-    own = spark_settings(load_settings(None, [], {}), [Path("/a b/kafka.jar")])
+    own = spark_settings(load_settings(None, [], {}), [Path("/a b/kafka.jar")], ())
     values = with_overrides(own, {JARS: "mine.jar", JAVA_OPTIONS: "-Dmine=1", "spark.driver.memory": "4g"})
     assert values[JARS] == "file:///a%20b/kafka.jar,mine.jar"
     assert values[JAVA_OPTIONS] == f"{own[JAVA_OPTIONS]} -Dmine=1"
@@ -101,7 +101,7 @@ def test_the_users_jars_and_jvm_options_are_added_to_tocsins():
 
 
 def test_spark_submits_settings_win_and_its_jars_are_added():
-    own = spark_settings(load_settings(None, [], {}), [Path("/kafka.jar")])
+    own = spark_settings(load_settings(None, [], {}), [Path("/kafka.jar")], ())
     values = with_submitted(own, {JARS: "mine.jar", "spark.locality.wait": "1s", "spark.log.level": "INFO"})
     assert values[JARS] == "file:///kafka.jar,mine.jar"
     assert (values["spark.locality.wait"], values["spark.log.level"]) == ("1s", "INFO")
@@ -127,7 +127,7 @@ def test_a_cache_folder_that_java_cannot_use_is_named(monkeypatch, tmp_path):
     [("local", "/short", "/short"), ("local", "/" + "ç" * 30, "/tmp"), ("yarn", "/short", "/tmp")],
 )
 def test_sockets_are_in_a_short_folder_that_every_host_has(master, scratch, sockets):
-    assert spark_settings(load_settings(None, [f"job.master={master}"], {}), [], Path(scratch))[SOCKETS] == sockets
+    assert spark_settings(load_settings(None, [f"job.master={master}"], {}), [], (), Path(scratch))[SOCKETS] == sockets
 
 
 def test_only_the_scratch_folders_of_dead_processes_are_removed(monkeypatch, tmp_path):

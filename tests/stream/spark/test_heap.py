@@ -18,6 +18,7 @@ from tocsin.stream.spark.session import spark_settings
         ("job.master=local[8,2]", 64, "4096m"),
         ("spark.spark.master=local[8]", 64, "4096m"),
         ("job.master=local[*]", 64, "3072m"),
+        ("job.master=local[128]", 1024, "31744m"),
         ("job.master=local[8]", 8, "2048m"),
         ("job.master=local[8]", 2, "1024m"),
         ("job.master=local-cluster[8,1,1024]", 64, "1024m"),
@@ -27,7 +28,7 @@ from tocsin.stream.spark.session import spark_settings
 def test_the_default_heap(monkeypatch, setting, gigabytes, expected):
     monkeypatch.setattr(heap, "available_cores", lambda: 6)
     monkeypatch.setattr(heap, "available_memory", lambda: gigabytes << 30)
-    assert spark_settings(load_settings(None, [setting], {}), [])["spark.driver.memory"] == expected
+    assert spark_settings(load_settings(None, [setting], {}), [], ())["spark.driver.memory"] == expected
 
 
 @pytest.mark.skipif(not host.CGROUPS.exists(), reason="needs control groups")

@@ -112,7 +112,7 @@ def test_spark_errors_go_to_the_log_file_and_not_the_terminal(spark: SparkSessio
 
 
 def test_tocsins_settings_are_in_force(spark: SparkSession) -> None:
-    wanted = spark_settings(load_settings(None, ["job.master=local[2]"], {}), [])
+    wanted = spark_settings(load_settings(None, ["job.master=local[2]"], {}), [], ())
     conf = spark.sparkContext.getConf()
     own = {"spark.app.name", "spark.jars", "spark.driver.extraJavaOptions", "spark.python.unix.domain.socket.dir"}
     assert {name: conf.get(name) for name in wanted if name not in own} == {
@@ -159,11 +159,11 @@ def test_session_keeps_the_callers_sigint_handler(spark: SparkSession) -> None:
     ],
 )
 def test_local_master_retries_tasks(given: str, used: str) -> None:
-    assert spark_settings(load_settings(None, [f"job.master={given}"], {}), [])["spark.master"] == used
+    assert spark_settings(load_settings(None, [f"job.master={given}"], {}), [], ())["spark.master"] == used
 
 
 def test_a_cluster_keeps_its_own_addresses() -> None:
-    cluster = spark_settings(load_settings(None, ["job.master=spark://somewhere:7077"], {}), [])
+    cluster = spark_settings(load_settings(None, ["job.master=spark://somewhere:7077"], {}), [], ())
     assert cluster["spark.master"] == "spark://somewhere:7077"
     assert "spark.driver.host" not in cluster
 

@@ -6,7 +6,7 @@ import msgspec
 from hypothesis import given
 from hypothesis import strategies as st
 
-from tocsin.stream.kafka.formats.entries import Entry, decode_entry, encode_entry, merge, write_entry
+from tocsin.stream.records.entries import Entry, decode_entry, encode_entry, merge, write_entry
 
 
 def write(partition, offset, timestamp):
@@ -21,6 +21,17 @@ def test_every_interleaving_and_every_replay_gives_the_same_entry(records, rando
     result = reduce(merge, writes, Entry())
     assert reduce(merge, interleaved, Entry()) == result
     assert reduce(merge, interleaved, result) == result
+
+
+@given(st.lists(st.tuples(st.integers(0, 2), st.integers(-1, 4), st.booleans()), min_size=1, max_size=9), st.randoms())
+def test_an_id_can_expire_exactly_if_each_of_its_partitions_ends_in_a_tombstone(records, random):
+    writes = [(write if lives else write_entry)(p, offset, time) for offset, (p, time, lives) in enumerate(records)]
+    queues = {p: iter([w for w in writes if w.partition == p]) for p in range(3)}
+    interleaved = [next(queues[p]) for p in random.sample([w.partition for w in writes], len(writes))]
+    result = reduce(merge, interleaved, Entry())
+    assert result.can_expire == (not any({p: lives for p, _, lives in records}.values()))
+    assert result == reduce(merge, writes, Entry()) == reduce(merge, writes, result)
+    assert not merge(result, Entry({0: len(records)})).can_expire  # compaction keeps a rejected record
 
 
 def test_the_offset_decides_within_a_partition_and_the_timestamp_across_partitions():

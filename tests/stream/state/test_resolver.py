@@ -12,14 +12,14 @@ from tests.support.seeds import seeds
 from tests.support.stream.local_state import pack_eagerly
 from tocsin.index.segments.digests import digests_of
 from tocsin.schemas.codecs.json_codec import decode_subscription
-from tocsin.stream.kafka.formats import rows as task_rows
-from tocsin.stream.kafka.formats.decoding import Decoding
-from tocsin.stream.kafka.formats.entries import Entry, encode_entry
-from tocsin.stream.kafka.formats.spool import SpoolPlan
+from tocsin.stream.records.decoding import Decoding
+from tocsin.stream.records.entries import Entry, encode_entry
 from tocsin.stream.state import block_format
 from tocsin.stream.state.changelog import Changelog
 from tocsin.stream.state.resolver import Resolver
 from tocsin.stream.state.store import StateStore
+from tocsin.stream.tasks import rows as task_rows
+from tocsin.stream.tasks.spool import SpoolPlan
 from tocsin.stream.workers.indexer import IndexedPartition, IndexTask, index_records
 
 SMALL, LARGE = (b'{"expression":{"op":"in","attribute":"a","values":["%b"]}}' % text for text in (b"x", b"x" * 300))

@@ -6,10 +6,10 @@ import pytest
 from msgspec.structs import replace
 
 from tests.support.stream.following import Following
-from tocsin.stream.kafka.formats.entries import Entry, merge, write_entry
 from tocsin.stream.monitoring.instruments import Instruments
 from tocsin.stream.monitoring.metrics import Metrics
 from tocsin.stream.queries import subscription_query
+from tocsin.stream.records.entries import Entry, merge, write_entry
 from tocsin.stream.state.ties import WARNING_SECONDS, TieLog, is_tie
 
 

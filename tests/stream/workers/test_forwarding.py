@@ -27,12 +27,12 @@ from tocsin.schemas.functions.instants import EPOCH
 from tocsin.schemas.records import DeadLetter, Event
 from tocsin.stream.base.config.settings import load_settings
 from tocsin.stream.kafka.acls import required_acls
-from tocsin.stream.kafka.formats import rows
-from tocsin.stream.kafka.formats.original_records import decode_original, split_forwarded
-from tocsin.stream.kafka.formats.routing_rules import RoutingRules
-from tocsin.stream.kafka.formats.rows import Kind
-from tocsin.stream.kafka.formats.transaction_parts import rows_of
+from tocsin.stream.records.routing_rules import RoutingRules
 from tocsin.stream.state.startup.body_check import check_no_body_is_read
+from tocsin.stream.tasks import rows
+from tocsin.stream.tasks.original_records import decode_original, split_forwarded
+from tocsin.stream.tasks.rows import Kind
+from tocsin.stream.tasks.transaction_parts import rows_of
 from tocsin.stream.workers.indexer import index_records
 from tocsin.stream.workers.matcher import decode_block, index_reader
 from tocsin.stream.workers.ratifier import Answered

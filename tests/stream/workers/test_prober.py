@@ -23,9 +23,9 @@ from tocsin.schemas.alerts import AlertPolicy
 from tocsin.schemas.filters.parser import parse_filter
 from tocsin.schemas.records import Subscription
 from tocsin.stream.base.config.settings import load_settings
-from tocsin.stream.kafka.formats.decoding import Decoding
-from tocsin.stream.kafka.formats.match_task import JobRanking
 from tocsin.stream.monitoring.ratification import FindingLog
+from tocsin.stream.records.decoding import Decoding
+from tocsin.stream.tasks.match_task import JobRanking
 from tocsin.stream.workers import matcher, prober, ratifier
 from tocsin.stream.workers.cpu_budget import CpuBudget
 

@@ -14,8 +14,8 @@ from tocsin import Matcher
 from tocsin.schemas.codecs.avro_codec import AvroEventDecoder
 from tocsin.schemas.codecs.json_event import decode_event
 from tocsin.schemas.functions import structure
-from tocsin.stream.kafka.formats.decoding import Decoding
-from tocsin.stream.kafka.formats.record_headers import with_metadata
+from tocsin.stream.records.decoding import Decoding
+from tocsin.stream.records.record_headers import with_metadata
 
 
 def ask_worker(answers, root, record, decoding=None):

@@ -21,6 +21,9 @@ def take(stream, count):
 
 
 class ClientContract:
+    def let_a_second_pass(self, client):
+        """A real job's clock moves by itself."""
+
     @pytest.fixture
     def own(self, client):
         prefix = f"{uuid.uuid4().hex[:8]}/"
@@ -44,6 +47,27 @@ class ClientContract:
         client.unsubscribe(a, **WAIT)
         assert [client.get(id_) for id_ in (a, b, c)] == [None, None, tocsin.Subscription(c, "n > 3")]
 
+    def test_a_bulk_change_spares_other_ids_and_reports_each_rejection(self, client, own):
+        a, b, c, d = (own + name for name in "abcd")
+        assert client.subscribe_many({a: "n = 1", b: "n = 2", c: "n = 3"}) == 3
+        with pytest.raises(tocsin.ValidationError, match=f"subscription '{c}'"):
+            client.subscribe_many({d: "n = 4", c: "n ="})
+        misrouted, errors = {"filter": "n = 0", "topic": "not-permitted"}, {}
+        changes = [{"id": a, "filter": "n = 1", "paused": True}, (b, misrouted), (d, "n =")]
+        assert client.subscribe_many(changes, on_error=errors.__setitem__, **WAIT) == 1
+        assert {id_: error.code for id_, error in errors.items()} == {b: "topic.not_permitted", d: "filter.syntax"}
+        found = [(one.filter, one.paused) for one in client.subscriptions(prefix=own)]
+        assert found == [("n = 1", True), ("n = 2", False), ("n = 3", False)]
+        with pytest.raises(tocsin.ValidationError, match=f"except 1 subscription.*'{b}'"):
+            client.subscribe_many({b: misrouted, d: "n = 4"}, **WAIT)
+        assert client.get(d).filter == "n = 4"
+
+    def test_a_listing_is_whole_and_an_empty_replacement_removes_nothing(self, client, own):
+        client.replace({f"{own}{n}": f"test = '{own}' and n = {n}" for n in range(120)}, prefix=own, **WAIT)
+        with pytest.raises(tocsin.TocsinError, match="allow_empty=True"):
+            client.replace([])
+        assert client.replace(client.subscriptions(prefix=own)[1:], prefix=own) == tocsin.Replacement(0, 0, 1, 119)
+
     def test_a_rejected_update_is_a_dead_letter_and_leaves_the_previous_version(self, client, own):
         client.subscribe(own, "n = 1")
         with pytest.raises(tocsin.ValidationError, match="the job rejected") as caught:
@@ -53,6 +77,8 @@ class ClientContract:
         assert client.get(own).filter == "n = 1"
         client.unsubscribe(own)
         assert client.replay([letter]) == tocsin.Replay([], [(letter, "the id has a newer record")])
+        assert client.replay([letter]) == tocsin.Replay([], [(letter, "an earlier replay has dealt with it")])
+        assert client.replay([letter], again=True).skipped == [(letter, "the id has a newer record")]
 
     def test_matches_are_ranked_cite_their_event_and_are_filtered(self, client, own):
         client.subscribe(f"{own}low", f"test = '{own}'", labels={"desk": own})
@@ -81,7 +107,7 @@ class ClientContract:
         hot, gone, start = f"{own}hot", f"{own}gone", datetime.now(UTC).replace(microsecond=0) - timedelta(minutes=30)
         run = {"per": "host", "on_change": True, "until": f"test = '{own}' and load < 80", "resolved": True}
         client.subscribe(hot, f"test = '{own}' and load > 90", alert=run)
-        client.subscribe(gone, f"test = '{own}' and beat exists", alert={"per": "host", "silence": "1m"}, **WAIT)
+        client.subscribe(gone, f"test = '{own}' and beat exists", alert={"per": "host", "silence": "1s"}, **WAIT)
         with client.notifications(prefix=own, timeout=PATIENCE) as stream:
             loads = [("a", 95), ("a", 96), ("b", 95), ("a", 85), ("a", 40)]
             offsets = [
@@ -89,6 +115,7 @@ class ClientContract:
             ]
             alerts = take(stream, 3)
             beat = client.publish({"test": own, "host": "c", "beat": 1}, key=own, timestamp=start)
+            self.let_a_second_pass(client)
             alerts.append(next(stream))
         assert [(one.subscription, one.rank, one.alert.status, one.alert.key, one.event.offset) for one in alerts] == [
             (hot, 0, "firing", {"host": ["a"]}, offsets[0]),
@@ -120,3 +147,14 @@ class ClientContract:
             assert next(stream).event.offset == offsets[2]
         with pytest.raises(tocsin.TocsinError, match="give each filter a group of its own"):
             client.notifications(labels={"desk": own}, group=own)
+
+    def test_a_group_that_has_read_one_id_refuses_another(self, client, own):
+        for name in "ab":
+            client.subscribe(own + name, f"test = '{own}'")
+        client.publish({"test": own}, key=own)
+        with client.notifications(f"{own}a", group=own, timeout=PATIENCE) as stream:
+            assert next(stream).subscription == f"{own}a"
+            stream.commit()
+        for other in (f"{own}b", None):
+            with pytest.raises(tocsin.TocsinError, match="give each filter a group of its own"):
+                client.notifications(other, group=own)

@@ -20,11 +20,6 @@ from tocsin.stream.apps.cli.command_table import app
 TOCSIN = str(Path(sys.executable).with_name("tocsin"))
 ESCAPE = "\x1b"
 
-USERS_SETTINGS = [
-    name for name in os.environ if name == "TOCSIN_CONFIG" or (name.startswith("TOCSIN_") and "__" in name)
-]
-"""The variables with which the developer's shell configures Tocsin."""
-
 
 def tocsin(
     *arguments: str, stdin: str = "", seconds: float = 60, **environment: str
@@ -44,9 +39,8 @@ def tocsin(
 
 def in_process(*arguments: str, stdin: str = "", **environment: str) -> Result:
     """Run a command in this process to save interpreter startup. The process priority is left unchanged."""
-    unset = dict.fromkeys(USERS_SETTINGS)
     with mock.patch("os.nice"):
-        return CliRunner().invoke(app, arguments, input=stdin, env=unset | environment)
+        return CliRunner().invoke(app, arguments, input=stdin, env=environment)
 
 
 def run_command(*arguments: str, stdin: str = "", **environment: str) -> subprocess.CompletedProcess[str]:

@@ -18,11 +18,11 @@ def force_splits(folder, patch=setattr, choose=lambda: PIECE_SIZE):
     def noting(committer):
         plan = getattr(PassPlanner, f"plan_for_{committer}")
 
-        def note_and_plan(self, frame, task, end, finish, pieces):
-            if pieces:
+        def note_and_plan(self, *arguments):
+            if arguments[-1]:  # the pieces
                 with (folder / FILE).open("a") as file:
                     print(committer, file=file)
-            return plan(self, frame, task, end, finish, pieces)
+            return plan(self, *arguments)
 
         return note_and_plan
 

@@ -8,9 +8,9 @@ from tests.support.stream.worker_tasks import index_entries
 from tocsin.index.segments.shards import Shard
 from tocsin.index.updates.writer import IndexWriter
 from tocsin.stream.base.config.settings import load_settings
-from tocsin.stream.kafka.formats.match_task import JobRanking, MatchTask
-from tocsin.stream.kafka.formats.spool import SpoolPlan
 from tocsin.stream.state.startup.config_checks import event_decoding, notification_encoding
+from tocsin.stream.tasks.match_task import JobRanking, MatchTask
+from tocsin.stream.tasks.spool import SpoolPlan
 from tocsin.stream.workers.matcher import match_batches
 from tocsin.stream.workers.shard_candidates import ORDER, shard_candidates
 from tocsin.stream.workers.shard_merge import merge_batches

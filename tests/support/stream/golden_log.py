@@ -2,7 +2,7 @@
 
 ``python -m tests.support.stream.golden_log`` writes the log of the current version to ``tests/data``. The log has a
 snapshot, a delivered round, and a partly delivered round. Both rounds contain late events. The snapshot has a key whose
-last match preceded an edit of the labels.
+last match preceded an edit of the labels, and whose runs are lapsing. An argument replaces the version in the name.
 """
 
 import sys
@@ -27,7 +27,7 @@ from tocsin.stream.commit import failpoints
 from tocsin.stream.kafka import clients
 from tocsin.stream.kafka.alert_topic import open_alert_topic
 from tocsin.stream.kafka.committed import CommittedReader
-from tocsin.stream.kafka.encoding.alert_log import POSITION_KEY
+from tocsin.stream.records.alert_log import POSITION_KEY
 
 PREFIX = "alert-log-"
 FIRST_MINUTE = (int(START.timestamp()) * 1000 - START_MILLIS) // 60_000
@@ -55,10 +55,11 @@ POLICIES = FIRST_POLICIES | {
     "kept-sum": {"per": ["k"], "sum": "v", "over": 2, "within": "1h", "keep_window": True},
     "changed-number": {"per": ["k"], "changed": "to_number(v)", "by": "+2"},
     "sum-number": {"per": ["k"], "sum": "to_number(v)", "over": 3, "within": "1h"},
+    "cap": {"per": ["k"], "cooldown": "5m", "at_most": 6, "within": "20m"},
 }
 
-# Each event is a key, a minute and the value of v.
-BEFORE_EDIT = [("y", 0, 1)]
+# Each event is a key, a minute and the value of v, or None if it lacks that.
+BEFORE_EDIT = [("y", 0, 1), ("y", 1, None)]
 IN_SNAPSHOT = [("a", 0, 1), ("b", 1, 1), ("c", 2, 1), ("d", 2, 1), ("a", 3, 2), ("c", 4, 0)]
 DELIVERED = [("b", 10, 1), ("b", 2, 0), ("e", 11, 1), ("c", 1, 2)]
 PARTLY_DELIVERED = [("e", 18, 2), ("e", 5, 0), ("f", 19, 1), ("b", 3, 2), ("g", 19, 1), ("g", 6, 0), ("h", 20, 1)]
@@ -122,7 +123,7 @@ def _describe(alert):
 
 def _match(job, events):
     for key, minute, value in events:
-        job.publish(0, {"k": key, "v": value}, FIRST_MINUTE + minute)
+        job.publish(0, {"k": key} if value is None else {"k": key, "v": value}, FIRST_MINUTE + minute)
     job.run.batch()
     job.run.settle()
 
@@ -171,7 +172,8 @@ def _read_log(job):
 
 
 def main():
-    file = DATA / f"{PREFIX}{VERSION}.json"
+    name = next((word for word in sys.argv[1:] if word != "--again"), VERSION)
+    file = DATA / f"{PREFIX}{name}.json"
     if file.exists() and "--again" not in sys.argv:
         print(f"{file} exists; pass --again if that version is unreleased")
         return 1

@@ -6,7 +6,7 @@ from contextlib import closing
 
 import msgspec
 
-from tocsin.stream.kafka.formats.entries import encode_entry
+from tocsin.stream.records.entries import encode_entry
 from tocsin.stream.state import block_format, block_locator, id_order, store
 from tocsin.stream.state.store import FILE, StateStore
 

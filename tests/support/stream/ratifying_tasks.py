@@ -5,12 +5,12 @@ import msgspec
 from tests.support.stream.worker_records import CLOUD, batch_of
 from tests.support.stream.worker_tasks import index_entries, run_tasks
 from tocsin.index.updates.writer import IndexWriter
-from tocsin.stream.kafka.formats import rows
-from tocsin.stream.kafka.formats.decoding import Decoding
-from tocsin.stream.kafka.formats.match_task import MatchTask
-from tocsin.stream.kafka.formats.rows import Kind
-from tocsin.stream.kafka.formats.spool import SpoolPlan
-from tocsin.stream.kafka.formats.transaction_parts import rows_of
+from tocsin.stream.records.decoding import Decoding
+from tocsin.stream.tasks import rows
+from tocsin.stream.tasks.match_task import MatchTask
+from tocsin.stream.tasks.rows import Kind
+from tocsin.stream.tasks.spool import SpoolPlan
+from tocsin.stream.tasks.transaction_parts import rows_of
 
 FIRST = {f"s{n:02}": {"filter": f"a in ({n % 3}^0.5, {3 + n % 4})", "labels": {"g": str(n % 2)}} for n in range(20)} | {
     "key": {"filter": "`$key` starts with 'k1'"},

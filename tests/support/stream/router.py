@@ -11,19 +11,22 @@ import pytest
 from confluent_kafka.admin import AdminClient, NewTopic
 
 import tocsin
+from tests.support.stream.bare_handlers import NO_ALERTS
 from tests.support.stream.committed_records import committed
 from tests.support.stream.own_topics import settings_of_its_own
 from tests.support.stream.routing import as_record
 from tests.support.waiting import wait_for
 from tocsin.stream.apps.client.reading.dead_letters import decode_dead_letter
+from tocsin.stream.commit.fallback import Fallback
 from tocsin.stream.commit.output import Progress, TransactionalOutput
 from tocsin.stream.commit.run_claim import RunClaim
-from tocsin.stream.kafka.formats import rows
-from tocsin.stream.kafka.formats.rows import Kind
-from tocsin.stream.kafka.formats.transaction_parts import rows_of
+from tocsin.stream.kafka.clients import BrokerMetadata
 from tocsin.stream.kafka.partitioners import partition_of
 from tocsin.stream.kafka.topics import ensure_state_topic, ensure_topics
 from tocsin.stream.queries.task_commits import TaskCommits
+from tocsin.stream.tasks import rows
+from tocsin.stream.tasks.rows import Kind
+from tocsin.stream.tasks.transaction_parts import rows_of
 
 
 class Router:
@@ -31,12 +34,13 @@ class Router:
 
     def __init__(self, servers, route="driver", *overrides, forwards=True):
         overrides = (
-            f"job.commit={'tasks' if route == 'tasks' else 'driver'}",
+            f"job.commit={route if route in ('tasks', 'auto') else 'driver'}",
             *["job.emit=forward"] * forwards,
             *overrides,
         )
         settings = settings_of_its_own(SimpleNamespace(bootstrap_servers=servers), *overrides)
         self.route = route
+        self.fallback, self.executor = Fallback(), {}  # the client properties that only the tasks have
         self.prefix, self.servers = f"{settings.job.name}.", servers
         topics = msgspec.structs.replace(settings.topics, outputs=f"{self.prefix}*", unmatched=f"{self.prefix}rest")
         self.settings = msgspec.structs.replace(settings, topics=topics)
@@ -47,10 +51,11 @@ class Router:
     def start(self, kafka=None):
         settings = msgspec.structs.replace(self.settings, kafka=kafka or self.settings.kafka)
         self.output, self.tasks = TransactionalOutput(settings, "events", settings.topics.events, 1), None
-        if settings.job.commit == "tasks":
+        if settings.job.commit != "driver":
             claim = RunClaim(settings, TransactionalOutput(settings, "subscriptions", settings.topics.subscriptions, 1))
-            claim.publish()
-            self.tasks = TaskCommits(settings, self.output, claim, 0)
+            with BrokerMetadata(settings) as brokers:
+                claim.take_over(brokers)
+            self.tasks = TaskCommits(settings, self.output, claim, self.fallback if self.route == "auto" else None)
         return closing(self.output)
 
     def create(self, partitions=3, **configs):
@@ -77,8 +82,10 @@ class Router:
         end = {0: self.offset}
         if self.route == "driver":
             result = self.output.commit(batches, end)
-        elif self.route == "tasks":
-            _, result = self.tasks.commit(SimpleNamespace(each=partial(self._passes, batches)), end)
+        elif self.tasks is not None:
+            passes = SimpleNamespace(each=partial(self._passes, batches), end=end, query=SimpleNamespace(say=print))
+            passes.commit_on_driver = lambda _: ([], self.output.commit(batches, end))
+            _, result = self.tasks.commit(passes, NO_ALERTS)
         elif self.route == "table":
             result = self.output.commit_at(pa.Table.from_batches(batches), None)
         else:
@@ -91,6 +98,11 @@ class Router:
         source = pa.record_batch({"partition": [0], "offset": [self.offset - 1]})
         for _ in range(8):
             task = pickle.loads(pickle.dumps(finish))
+            if self.executor:
+                [plan] = task.args
+                for configuration in (plan.topics.producer, plan.topics.destinations._configuration, plan.group):
+                    configuration.update(self.executor)
+                plan.topics.destinations._token += "-executor"  # another process has its own descriptions
             yield (results := list(task(lambda read: (batch for _ in read for batch in batches), iter([source]))))
             if not rows.values_of(results, Kind.POSTPONED):
                 return

@@ -11,10 +11,10 @@ import pyarrow as pa
 from tocsin.schemas.codecs.json_codec import decode_subscription
 from tocsin.schemas.errors import ValidationError
 from tocsin.schemas.semantics.reference.routing import Router, without_ranking
-from tocsin.stream.kafka.formats.decoding import Decoding
-from tocsin.stream.kafka.formats.match_task import JobRanking
-from tocsin.stream.kafka.formats.reference_decoding import decode_record
 from tocsin.stream.queries.reread import SCHEMA
+from tocsin.stream.records.decoding import Decoding
+from tocsin.stream.records.reference_decoding import decode_record
+from tocsin.stream.tasks.match_task import JobRanking
 
 
 class Record(NamedTuple):

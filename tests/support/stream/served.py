@@ -13,6 +13,7 @@ from tocsin.stream.apps.server.server import Server
 from tocsin.stream.base.config.settings import Settings
 
 TOKEN = "token-of-the-tests"
+SIGNED_IN = {"Authorization": f"Bearer {TOKEN}"}
 PATIENCE = 150
 
 
@@ -27,7 +28,7 @@ class Reply(NamedTuple):
 
 
 class Api:
-    """A client of one server. Headers are keyword arguments, with underscores for dashes."""
+    """A client of one server. Headers are keyword arguments, with underscores for dashes. It sends `TOKEN`."""
 
     def __init__(self, url: str) -> None:
         self.url = url
@@ -39,7 +40,8 @@ class Api:
     def __call__(self, method: str, path: str, body: Any = None, **headers: str) -> Reply:
         with closing(self.connect()) as connection:
             content = json.dumps(body) if isinstance(body, dict) else body
-            connection.request(method, path, content, {name.replace("_", "-"): text for name, text in headers.items()})
+            named = {name.replace("_", "-"): text for name, text in headers.items()}
+            connection.request(method, path, content, SIGNED_IN | named)
             response = connection.getresponse()
             is_json = response.headers["Content-Type"] == "application/json"
             return Reply(response.status, json.load(response) if is_json else response.read(), response.headers)
@@ -48,7 +50,7 @@ class Api:
     def events(self, query: str = "") -> Iterator[Iterator[tuple[str, Any]]]:
         """Open the event stream, and yield its (type, data) pairs after the first, which must be ``ready``."""
         with closing(self.connect()) as connection:
-            connection.request("GET", f"/api/notifications?{query}")
+            connection.request("GET", f"/api/notifications?{query}", headers=SIGNED_IN)
             events = read_events(connection.getresponse())
             assert next(events) == ("ready", {})
             yield events
@@ -65,6 +67,6 @@ def read_events(response: HTTPResponse) -> Iterator[tuple[str, Any]]:
 
 
 @contextmanager
-def served(settings: Settings, **access: Any) -> Iterator[Api]:
-    with Server(settings, Access(port=0, **access)) as server:
+def served(settings: Settings) -> Iterator[Api]:
+    with Server(settings, Access(port=0, token=TOKEN)) as server:
         yield Api(server.url)

@@ -9,9 +9,9 @@ from typing import Any
 import msgspec
 import pyarrow as pa
 
-from tocsin.stream.kafka.formats.decoding import Decoding
-from tocsin.stream.kafka.formats.record_headers import COLUMN_TYPE
-from tocsin.stream.kafka.formats.spool import SpoolPlan
+from tocsin.stream.records.decoding import Decoding
+from tocsin.stream.records.record_headers import COLUMN_TYPE
+from tocsin.stream.tasks.spool import SpoolPlan
 from tocsin.stream.workers.indexer import IndexTask
 
 RECORDS = pa.schema(

@@ -13,10 +13,13 @@ from typing import NamedTuple
 from tocsin.index.engines.block.building.predicates.vocabulary import OneOf, ValueList, Vocabulary
 from tocsin.index.engines.classic.common.unsupported import unsupported
 from tocsin.index.events.event_block import TIME_ATTRIBUTE
-from tocsin.schemas.expression import Exists, Expression, In, Not, NotExists, NotIn, Range
+from tocsin.schemas.expression import Exists, Expression, In, IsObject, Not, NotExists, NotIn, Range
 from tocsin.schemas.records import Subscription
 from tocsin.schemas.semantics.logic.attribute_names import attribute_name, reads_computed
 from tocsin.schemas.semantics.logic.normal_form import can_score
+
+OBJECT_MARK = "\0{"
+"""With a path appended, the name of an attribute that is present in the events that have an object there."""
 
 ABSENT = "absent"
 """The kind of the term that represents an absent attribute. No value has this kind."""
@@ -73,6 +76,8 @@ class LiteralReader:
                 weights = (1.0,) * len(listed.terms) if leaf.weights is None else _in_order(listed, leaf.weights)
             return WeightedLiteral(listed.predicate << 1, weights)
         inner = leaf.arg if isinstance(leaf, Not) else leaf
+        if isinstance(inner, IsObject):
+            inner = Exists(OBJECT_MARK + inner.attribute)
         if not isinstance(inner, NotIn | Range | Exists | NotExists):
             raise _UnsupportedLeaf(inner)
         return WeightedLiteral(self.vocabulary.literal(inner) ^ isinstance(leaf, Not), None)

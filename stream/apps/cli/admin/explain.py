@@ -40,7 +40,7 @@ if TYPE_CHECKING:
     from tocsin.index.tools.explain.explanation import Explanation
     from tocsin.index.tools.explain.nearest import Nearest
     from tocsin.schemas.records import Event
-    from tocsin.stream.base.config.job_tables import Job
+    from tocsin.stream.base.config.settings import Settings
 
 SHOWN_MATCHES = 10
 MAX_IDS_FOR_SUGGESTION = 20_000
@@ -89,13 +89,13 @@ def explain(
     from tocsin.stream.apps.cli.support.inputs.reader import read_event
 
     file = _event_file(first, second)
-    options = records, settings.events.format, snapshot, text_column, StatedFormat(header_line, encoding)
-    event = read_event(file, settings.limits, event_time(time), *options)
+    options = records, snapshot, text_column, StatedFormat(header_line, encoding)
+    event = read_event(file, settings, event_time(time), *options)
     if second is None:
         _explain_nearest(snapshot, event, limit, json)
     else:
         require_utf8(seed or "", "--seed")
-        _explain_one(snapshot, first, event, json, settings.job, seed)
+        _explain_one(snapshot, first, event, json, settings, seed)
 
 
 def _event_file(first: str, second: str | None) -> str:
@@ -119,11 +119,12 @@ def _nearest_id(snapshot: Snapshot, id_: str) -> str:
     return f"; did you mean {printable(near[0])}?" if near else ""
 
 
-def _explain_one(snapshot: Snapshot, id_: str, event: Event, json: bool, job: Job, seed: str | None) -> None:
+def _explain_one(snapshot: Snapshot, id_: str, event: Event, json: bool, settings: Settings, seed: str | None) -> None:
     from tocsin.index.tools.explain.explanation import explain as explained
     from tocsin.index.tools.explain.place import place_in_job
     from tocsin.index.tools.live import require_subscription
-    from tocsin.stream.kafka.formats.match_task import JobRanking
+    from tocsin.stream.apps.preview.missing_fields import find_missing_fields
+    from tocsin.stream.tasks.match_task import JobRanking
 
     try:
         subscription = require_subscription(snapshot, id_)
@@ -131,6 +132,9 @@ def _explain_one(snapshot: Snapshot, id_: str, event: Event, json: bool, job: Jo
     except TocsinError as error:
         raise TocsinError(f"{error}{_nearest_id(snapshot, id_)}") from error
     note_unapplied_policy(subscription)
+    for warning in find_missing_fields(settings, subscription, [event]):
+        print_warning(warning)
+    job = settings.job
     defaults = JobRanking.of(job).with_seed(seed)
     place = place_in_job(snapshot, subscription, event, job.top, defaults)
     if any(place) and job.rotate_ties and seed is None and event.ranking.seed is None:

@@ -91,7 +91,7 @@ def index_verify(
     The exit code is 0 if all checks pass and 1 otherwise. The job rebuilds a damaged index when it next starts.
     """
     lower_priority()
-    settings, chosen = resolve_version(context, index, version, config, overrides)
+    settings, chosen = resolve_version(context, index, version, config, overrides, connects=state)
     directory, findings = settings.job.index_dir, Findings(chosen)
     _check_files(directory, findings)
     if not findings.damage:

@@ -72,7 +72,7 @@ def similar(
     from tocsin.schemas.records import Subscription
     from tocsin.stream.apps.cli.client.check import parse_expression
 
-    settings, snapshot = open_snapshot(context, index, version, config, overrides)
+    settings, snapshot = open_snapshot(context, index, version, config, overrides, connects=recent)
     wanted = Subscription("", parse_expression(read_argument(filter_), settings))
     from tocsin.index.tools.live import live_addresses, read_subscriptions
     from tocsin.index.tools.shared_matches import find_shared_matches

@@ -53,16 +53,17 @@ def rules_test(
 
     Every error and failed example is reported with its file, line and id. The exit code is then 1.
     """
-    settings = load(context, config, overrides)
+    settings = load(context, config, overrides, connects=False)
     from tocsin.schemas.semantics.lint.absence import describe_unused_group
     from tocsin.stream.apps.rules.files import RuleSet
-    from tocsin.stream.apps.rules.testing import run_examples
+    from tocsin.stream.apps.rules.testing import find_ungrouped_alerts, run_examples
 
     found = RuleSet(paths, settings.limits, "" if prefix is None else _checked(prefix))
     grace, label = round(settings.job.alert_grace_seconds * 1e6), settings.job.group_by
     findings = [*found.findings, *(finding for rule in found.rules for finding in run_examples(rule, grace))]
     if label and found.rules and not any(label in rule.subscription.labels for rule in found.rules):
         findings.append(found.rules[0].place._replace(id="").warning(f"job.{describe_unused_group(label)}"))
+    findings += find_ungrouped_alerts(found.rules, label, settings.job.group_limit) if label else ()
     for line in _format_findings(findings):
         typer.echo(line)
     if not (found.count or findings):

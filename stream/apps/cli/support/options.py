@@ -35,6 +35,7 @@ EXCERPT_LENGTH, EXCERPT_BEFORE = 100, 60
 """Characters of a rejected filter line to show: in total, and at most before the error position."""
 
 SETTINGS_PANEL = "Settings"
+BROKERS = "kafka.bootstrap_servers"
 
 ConfigOption = Annotated[
     Path | None,
@@ -42,8 +43,7 @@ ConfigOption = Annotated[
         "--config",
         metavar="FILE",
         readable=False,  # load_settings reports an unreadable file with a better message
-        envvar="TOCSIN_CONFIG",
-        help="Settings file (TOML); 'tocsin settings' prints one.",
+        help="Settings file (TOML), by default $TOCSIN_CONFIG; 'tocsin settings' prints one.",
         rich_help_panel=SETTINGS_PANEL,
     ),
 ]
@@ -78,7 +78,7 @@ HeaderLineOption = Annotated[
 ]
 EncodingOption = Annotated[
     str | None,
-    typer.Option(metavar="NAME", help="The encoding of a CSV or JSON file that is not Unicode, such as cp1252."),
+    typer.Option(metavar="NAME", help="The encoding of a text file that is not Unicode, such as cp1252."),
 ]
 LabelFilterOption = Annotated[
     list[str] | None, typer.Option(metavar="NAME=VALUE", help="List only those with this label. Repeatable.")
@@ -108,13 +108,16 @@ def load(
     config: Path | None,
     overrides: list[str] | None,
     named: Mapping[str, tuple[str, object]] = MappingProxyType({}),
+    connects: bool = True,
 ) -> Settings:
     """Load the settings and make their analyser the process-wide one.
 
     Options after the command name override those before it. ``named`` maps a dedicated option such as ``--index`` to
-    its setting name and its value, which is None if the option was not given.
+    its setting name and its value, which is None if the option was not given. A command that ``connects`` to Kafka
+    stops if the folder's settings file seems to be forgotten, because it would use other topics than the job.
     """
     from tocsin.schemas.functions.texts import set_analyser
+    from tocsin.stream.apps.client.configuration import USUAL_FILE, choose_settings_file, reject_unnamed_file
     from tocsin.stream.base.config.log_format import report_message
     from tocsin.stream.base.config.settings import load_settings
 
@@ -123,8 +126,11 @@ def load(
     warnings: list[str] = []
     try:
         spelled = [*overrides_before, *(overrides or []), *given]
+        file = choose_settings_file(config or config_before)
+        if connects and file is None and BROKERS not in (one.partition("=")[0].strip() for one in spelled):
+            reject_unnamed_file(f"add --config {USUAL_FILE}, or --set {BROKERS}=HOST:PORT to do without it")
         is_client = "--index" not in named  # the commands that work in the job's folders have this option
-        settings = load_settings(config or config_before, spelled, warn=warnings.append, is_client=is_client)
+        settings = load_settings(file, spelled, warn=warnings.append, is_client=is_client)
     except TocsinError as error:
         message = str(error)
         for option, (setting, value) in named.items():

@@ -23,7 +23,8 @@ CooldownOption = Annotated[
     str | None, _option("--cooldown", "DURATION", "Minimum time between alerts: 30s, 1h30m, 7d, 1w or forever.")
 ]
 CountOption = Annotated[int | None, _option("--count", "N", "Require this many matches in the window --within.")]
-WithinOption = Annotated[str | None, _option("--within", "DURATION", "Length of the window of --count or --sum.")]
+AtMostOption = Annotated[int | None, _option("--at-most", "N", "Cap the alerts of all keys in the window --within.")]
+WithinOption = Annotated[str | None, _option("--within", "DURATION", "The window of --count, --sum or --at-most.")]
 SumOption = Annotated[str | None, _option("--sum", "ATTRIBUTE", "Add up this attribute in the window --within.")]
 OverOption = Annotated[str | None, _option("--over", "AMOUNT", "With --sum, the limit that the total must exceed.")]
 KeepWindowOption = Annotated[

@@ -8,7 +8,7 @@ from collections.abc import Iterable, Mapping
 
 import msgspec
 
-from tocsin.stream.kafka.formats.entries import Entry
+from tocsin.stream.records.entries import Entry
 
 _UNKNOWN = ""
 """Stands for the labels of a subscription that has to be fetched or fully decoded to tell."""

@@ -9,7 +9,7 @@ from collections.abc import Sequence
 from confluent_kafka import Message
 
 from tocsin.stream.apps.client.lookup.label_index import LabelIndex
-from tocsin.stream.kafka.formats.entries import Entry, decode_entry
+from tocsin.stream.records.entries import Entry, decode_entry
 from tocsin.stream.state.entry_rows import IDS_AT_ONCE
 from tocsin.stream.state.summary import Position, split_records
 
@@ -17,6 +17,7 @@ SCHEMA = """
     PRAGMA journal_mode = OFF;
     PRAGMA cache_size = -65536;
     CREATE TABLE entries (id BLOB PRIMARY KEY, entry BLOB NOT NULL, checksum INTEGER) WITHOUT ROWID;
+    CREATE TABLE absent (id BLOB PRIMARY KEY, entry BLOB NOT NULL, checksum INTEGER) WITHOUT ROWID;
 """
 """SQLite creates the file once the cache is full, and unlinks it at once, so no crash leaves it behind."""
 
@@ -26,7 +27,9 @@ class DamagedCopy(sqlite3.DatabaseError):
 
 
 class StateCopy:
-    """The live entries. Use it from one thread at a time, and discard it after a ``sqlite3.Error``.
+    """The entries. Use it from one thread at a time, and discard it after a ``sqlite3.Error``.
+
+    Those of deleted and of only rejected ids have a table of their own, so that listings need not skip them.
 
     Attributes
     ----------
@@ -50,22 +53,26 @@ class StateCopy:
         """Apply consecutive records of the state topic."""
         position, values, deleted = split_records(records)
         live = {id_: entry for id_ in sorted(values) if (entry := decode_entry(values[id_])).is_live}
-        deleted += (id_ for id_ in values if id_ not in live)
+        absent = [id_ for id_ in values if id_ not in live]
         if self._labels is not None:
-            self._labels.remove({id_: old for id_ in (*live, *deleted) if (old := self.get(id_)) is not None})
+            self._labels.remove({id_: old for id_ in (*values, *deleted) if (old := self.get(id_)) is not None})
             self._labels.add(live)
-        self._db.executemany("DELETE FROM entries WHERE id = ?", ([id_] for id_ in deleted))
-        rows = ((id_, values[id_], _checksum(id_, values[id_])) for id_ in live)
-        self._db.executemany("REPLACE INTO entries VALUES (?, ?, ?)", rows)
+        for table, own, others in (("entries", live, absent), ("absent", absent, live)):
+            self._db.executemany(f"DELETE FROM {table} WHERE id = ?", ([id_] for id_ in (*deleted, *others)))
+            rows = ((id_, values[id_], _checksum(id_, values[id_])) for id_ in own)
+            self._db.executemany(f"REPLACE INTO {table} VALUES (?, ?, ?)", rows)
         self.position, self.restored = position or self.position, (records[-1].offset() or 0) + 1
 
     def get(self, id_: bytes) -> Entry | None:
         """Return an id's entry, if it is live."""
         return self.between(id_, id_ + b"\0").get(id_)
 
-    def between(self, start: bytes, stop: bytes = b"\xff", most: int = IDS_AT_ONCE) -> dict[bytes, Entry]:
-        """Return the first entries from ``start`` and below ``stop``, by ascending id."""
-        query = "SELECT id, entry, checksum FROM entries WHERE id >= ? AND id < ? ORDER BY id LIMIT ?"
+    def between(
+        self, start: bytes, stop: bytes = b"\xff", most: int = IDS_AT_ONCE, with_absent: bool = False
+    ) -> dict[bytes, Entry]:
+        """Return the first live entries from ``start`` and below ``stop`` by ascending id, or those of any kind."""
+        source = "(SELECT * FROM entries UNION ALL SELECT * FROM absent)" if with_absent else "entries"
+        query = f"SELECT id, entry, checksum FROM {source} WHERE id >= ? AND id < ? ORDER BY id LIMIT ?"
         return {row[0]: _decode_row(*row) for row in self._db.execute(query, (start, stop, most))}
 
     def label_index(self) -> LabelIndex | None:

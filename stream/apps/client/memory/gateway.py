@@ -18,20 +18,23 @@ from tocsin.schemas.errors import TocsinError, ValidationError
 from tocsin.schemas.functions.instants import EPOCH
 from tocsin.schemas.records import Notification
 from tocsin.stream.apps.client.connection import Connection
+from tocsin.stream.apps.client.editing import Editing, not_found_error
 from tocsin.stream.apps.client.gateway import Gateway
 from tocsin.stream.apps.client.memory.job import MemoryJob, Record
 from tocsin.stream.apps.client.memory.outputs import Outputs
-from tocsin.stream.apps.client.pausing import not_found_error
 from tocsin.stream.apps.client.reading.dead_letters import Selection
 from tocsin.stream.apps.client.reading.notification_filter import NotificationFilter
 from tocsin.stream.apps.client.reading.streams import Stream, StreamOptions
-from tocsin.stream.apps.client.results import SUPERSEDED, DeadLetter, Receipt, Replacement, Replay
+from tocsin.stream.apps.client.results import REPLAYED, SUPERSEDED, DeadLetter, Receipt, Replacement, Replay
 from tocsin.stream.apps.client.writing.acceptance import rejection_error
+from tocsin.stream.apps.client.writing.bulk import Rejections
 from tocsin.stream.apps.client.writing.events import EventRecord, at_position, to_millis
 from tocsin.stream.apps.client.writing.replacement import NewSet
 from tocsin.stream.base.common.wording import note_previous_version
 from tocsin.stream.base.config.settings import Settings
 from tocsin.stream.monitoring.counts.store import AlertCount, MatchCount
+
+NO_KAFKA = "a MemoryClient has no connection to Kafka; use tocsin.Client for this"
 
 
 class MemoryGateway(Gateway):
@@ -44,12 +47,17 @@ class MemoryGateway(Gateway):
         self._job = MemoryJob(settings)
         self._outputs = Outputs()
         self._letters: list[DeadLetter] = []
+        self._replayed: set[Receipt] = set()
         self._ends = Counter[str]()
         self._latest: dict[bytes | None, Receipt] = {}  # the last record of each id
 
     @property
     def connection(self) -> Connection:
-        raise TocsinError("a MemoryClient has no connection to Kafka; use tocsin.Client for this")
+        raise TocsinError(NO_KAFKA)
+
+    @property
+    def editing(self) -> Editing:
+        raise TocsinError(NO_KAFKA)
 
     def close(self) -> None:
         """Keep everything, because a job outlives its clients."""
@@ -71,6 +79,13 @@ class MemoryGateway(Gateway):
             raise rejection_error(letter)
         return receipt
 
+    def write_many(self, values: Mapping[bytes, bytes], wait_seconds: float | None) -> Rejections:
+        with self._lock:
+            letters = {key: self._apply(key, value)[1] for key, value in values.items()}
+            self.advance(self.now)
+        if wait_seconds is not None:
+            yield from ((key, rejection_error(letter)) for key, letter in letters.items() if letter is not None)
+
     def set_paused(self, id_: str, paused: bool, wait: bool, seconds: float) -> Receipt:
         with self._lock:
             if (accepted := self._job.subscriptions.get(id_)) is None:
@@ -87,6 +102,7 @@ class MemoryGateway(Gateway):
             }
             added, removed = new.records.keys() - old, old.keys() - new.records
             changed = [key for key in new.records if key in old and not new.has(key, encode_subscription(old[key]))]
+            new.check_written((*added, *changed))
             for key in (*added, *changed):
                 self._apply(key, new.records[key][0])
             for key in removed:
@@ -168,11 +184,13 @@ class MemoryGateway(Gateway):
         with self._lock:
             return list(filter(selection.accepts, self._letters))[-last if last else 0 :]
 
-    def replay(self, letters: Iterable[DeadLetter]) -> Replay:
+    def replay(self, letters: Sequence[DeadLetter], again: bool) -> Replay:
         topics, result = self._settings.topics, Replay([], [])
         with self._lock:
             for letter in sorted(letters, key=lambda letter: letter.topic != topics.subscriptions):
-                if letter.topic in topics.event_topics:
+                if letter.origin in self._replayed and not again:
+                    result.skipped.append((letter, REPLAYED))
+                elif letter.topic in topics.event_topics:
                     self.publish(EventRecord(letter.key, letter.value, letter.headers, letter.event_timestamp))
                     result.sent.append(letter)
                 elif letter.key is not None and self._latest.get(letter.key) == letter.origin:
@@ -180,6 +198,7 @@ class MemoryGateway(Gateway):
                     result.sent.append(letter)
                 else:
                     result.skipped.append((letter, SUPERSEDED))
+                self._replayed.add(letter.origin)
         return result
 
     def _apply(self, key: bytes, value: bytes | None) -> tuple[Receipt, DeadLetter | None]:

@@ -15,6 +15,7 @@ from tocsin.stream.apps.client.reading.streams import Stream, StreamOptions
 class _Group:
     """The committed position in each topic, and the members. The first member has all topics."""
 
+    name: str
     committed: dict[str, int] = field(default_factory=dict)
     fingerprint: str = ""
     members: list[_Reader] = field(default_factory=list)
@@ -44,7 +45,7 @@ class Outputs:
             if options.group is None:
                 start = 0 if options.from_beginning else len(self.records)
                 return Stream(_Reader(self, topics, start), decode, options.timeout)
-            group = self._groups.setdefault(options.group, _Group())
+            group = self._groups.setdefault(options.group, _Group(options.group))
             chosen.check_group(options.group, group.fingerprint)
             member = _Member(self, topics, group, chosen, options.auto_commit)
             return Stream(member, decode, options.timeout, member.commit)
@@ -84,6 +85,7 @@ class _Member(_Reader):
 
     def read(self, seconds: float) -> list[Notification]:
         with self._outputs.changed:
+            self._chosen.check_group(self._group.name, self._group.fingerprint)
             self._handled = self._position
             if self._auto_commit:
                 self.commit(includes_last=False)

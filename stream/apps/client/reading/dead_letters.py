@@ -10,10 +10,10 @@ from dataclasses import dataclass
 import msgspec
 from confluent_kafka import Message
 
-from tocsin.stream.apps.client.reading.reader import headers_of
 from tocsin.stream.apps.client.results import DeadLetter
 from tocsin.stream.kafka.dead_letter_record import DESTINATION, MARK_HEADER, ORIGINAL_PREFIX, TRUNCATED, Origin
 from tocsin.stream.kafka.output_topics import GENERATED_KEY
+from tocsin.stream.records.messages import headers_of
 
 
 def decode_dead_letter(record: Message) -> DeadLetter | None:

@@ -78,12 +78,11 @@ class GroupReader(Closeable):
             "enable.auto.offset.store": False,
         }
         self._consumer = Consumer(self._configuration)
-        if chosen.guards_group:
-            try:
-                self._check_filter()
-            except TocsinError:
-                self.close()
-                raise
+        try:
+            self._check_filter()
+        except TocsinError:
+            self.close()
+            raise
         self._subscribe(set(filter(connection.has_topic, topics)))
 
     def read(self, seconds: float) -> list[Message]:

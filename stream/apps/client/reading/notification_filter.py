@@ -35,11 +35,6 @@ class NotificationFilter(NamedTuple):
         return self != NotificationFilter()
 
     @property
-    def guards_group(self) -> bool:
-        """Whether it refuses a group that has had another filter. Releases without prefixes and labels never did."""
-        return bool(self.prefix or self.labels)
-
-    @property
     def fingerprint(self) -> str:
         """A short text that is equal for equal filters. A group stores it with its offsets."""
         text = json.dumps([self.subscription, self.prefix, sorted(self.labels)])
@@ -56,7 +51,7 @@ class NotificationFilter(NamedTuple):
 
     def check_group(self, group: str, stored: str | None) -> None:
         """Raise `TocsinError` if the fingerprint that a group has stored is that of another filter."""
-        if self.guards_group and stored and stored != self.fingerprint:
+        if stored and stored != self.fingerprint:
             raise TocsinError(
                 f"the group {group!r:.80} has read with another subscription, prefix or labels, and what one filter "
                 f"skips is lost to the other; give each filter a group of its own"

@@ -19,7 +19,6 @@ from tocsin.stream.kafka import clients
 from tocsin.stream.kafka.client_config import credentials
 from tocsin.stream.kafka.clients import error_type
 from tocsin.stream.kafka.errors import as_acl_error, missing_acl_error
-from tocsin.stream.kafka.formats.entries import Entry, write_entry
 from tocsin.stream.kafka.ranges import PartitionReader
 
 MAX_POLL_RECORDS = 500
@@ -153,18 +152,3 @@ def read_topic(
     if start is None or end is None or not covers(start, end):
         with TopicReader(connection.settings, topic, True, connection, start, uncommitted) as reader:
             yield from reader.read_to(end)
-
-
-def entry_of(record: Message) -> Entry:
-    """Return the position and timestamp of a subscription record, in the form in which the job orders writes."""
-    return write_entry(record.partition() or 0, record.offset() or 0, record.timestamp()[1])
-
-
-def headers_of(record: Message) -> list[tuple[str, bytes | None]]:
-    """Return a record's headers; none if a name is not UTF-8, which the Kafka client cannot represent."""
-    try:
-        headers = record.headers() or []
-    except (UnicodeDecodeError, SystemError):
-        return []
-    pairs = headers.items() if isinstance(headers, dict) else headers
-    return [(name, value.encode() if isinstance(value, str) else value) for name, value in pairs]

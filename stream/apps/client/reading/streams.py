@@ -16,7 +16,8 @@ from tocsin.schemas.codecs.notification_codec import decode_event_notification, 
 from tocsin.schemas.errors import TocsinError
 from tocsin.schemas.records import AlertDetails, Notification
 from tocsin.stream.apps.client.closeable import Closeable
-from tocsin.stream.apps.client.reading.reader import POLL_SECONDS, headers_of
+from tocsin.stream.apps.client.reading.reader import POLL_SECONDS
+from tocsin.stream.records.messages import headers_of
 
 Item = TypeVar("Item")
 Record = TypeVar("Record", covariant=True)

@@ -110,8 +110,8 @@ def _check_retention(connection: Connection, topic: str, letters: Sequence[DeadL
         connection.warn(
             f"the topic {topic} gets {format_count(count, 'record')} with a timestamp older than retention.ms, which "
             f"Kafka may delete at once; raise that setting of the topic, or give it message.timestamp.type="
-            f"LogAppendTime, and send its records again with 'tocsin dead-letters --destination {topic} --replay', "
-            f"without --new"
+            f"LogAppendTime, and send its records again with 'tocsin dead-letters --destination {topic} --replay "
+            f"--again'"
         )
 
 

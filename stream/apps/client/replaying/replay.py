@@ -4,14 +4,14 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Sequence
-from contextlib import nullcontext, suppress
+from contextlib import suppress
 
 from confluent_kafka import Message
 from msgspec.structs import replace
 
 from tocsin.schemas.errors import ValidationError
 from tocsin.stream.apps.client.connection import Connection
-from tocsin.stream.apps.client.reading.reader import entry_of, headers_of, read_topic
+from tocsin.stream.apps.client.reading.reader import read_topic
 from tocsin.stream.apps.client.replaying.redelivery import ChunkScope, redeliver
 from tocsin.stream.apps.client.replaying.repetitions import SeenRecords
 from tocsin.stream.apps.client.replaying.truncated_letters import Unrestorable, whole_letter
@@ -19,8 +19,9 @@ from tocsin.stream.apps.client.results import GONE, REPEATED, SUPERSEDED, DeadLe
 from tocsin.stream.apps.client.writing.sender import Sender
 from tocsin.stream.apps.client.writing.transaction import Transactions, Write, keys_of_others
 from tocsin.stream.base.common.offsets import Offsets
-from tocsin.stream.kafka.formats.entries import ATOMIC_HEADER, Entry, merge
-from tocsin.stream.kafka.formats.record_headers import ORIGINAL_TIME_HEADER
+from tocsin.stream.records.entries import ATOMIC_HEADER, Entry, merge
+from tocsin.stream.records.messages import entry_of, headers_of
+from tocsin.stream.records.record_headers import ORIGINAL_TIME_HEADER
 
 REPLAY_HEADER = "tocsin-replay-of"
 """Holds the first position of a replayed event. Without a dot after "tocsin", it survives another rejection."""
@@ -33,16 +34,11 @@ class _Conflict(Exception):
     """Aborts a transaction."""
 
 
-def replay(connection: Connection, letters: Iterable[DeadLetter]) -> Replay:
-    """Send the subscriptions and then the events, so that the events are matched against these subscriptions."""
-    replay_into(result := Replay([], []), connection, letters)
-    return result
+def replay_into(result: Replay, connection: Connection, letters: Iterable[DeadLetter], scope: ChunkScope) -> None:
+    """Send the subscriptions and then the events, so that the events are matched against these subscriptions.
 
-
-def replay_into(
-    result: Replay, connection: Connection, letters: Iterable[DeadLetter], scope: ChunkScope = nullcontext
-) -> None:
-    """Like `replay`. After an error, ``result`` has the letters that are known to have been sent."""
+    After an error, ``result`` has the letters that are known to have been sent.
+    """
     topics = connection.settings.topics
     by_topic: dict[str, list[DeadLetter]] = defaultdict(list)
     seen = SeenRecords()

@@ -7,10 +7,11 @@ from msgspec.structs import replace
 
 from tocsin.schemas.errors import TocsinError
 from tocsin.stream.apps.client.connection import Connection
-from tocsin.stream.apps.client.reading.reader import explained_errors, headers_of
+from tocsin.stream.apps.client.reading.reader import explained_errors
 from tocsin.stream.apps.client.results import DeadLetter
 from tocsin.stream.kafka import clients
 from tocsin.stream.kafka.ranges import read_range
+from tocsin.stream.records.messages import headers_of
 
 
 class Unrestorable(Exception):

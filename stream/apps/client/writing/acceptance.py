@@ -20,7 +20,7 @@ from tocsin.stream.base.common.offsets import Offsets, covers
 from tocsin.stream.base.common.wording import note_previous_version
 from tocsin.stream.base.config.query_names import state_topic_of
 from tocsin.stream.kafka.errors import BrokersUnreachable
-from tocsin.stream.kafka.formats.entries import decode_entry
+from tocsin.stream.records.entries import decode_entry
 
 PAUSE_SECONDS, MAX_PAUSE_SECONDS = 0.05, 0.5
 """The pause between two questions grows with the wait, so that many waits for a stopped job cost little."""
@@ -63,8 +63,8 @@ class Acceptance:
         self._letters_start = connection.stable_end(self._topics.dead_letters)
         self._state_start = connection.stable_end(self._state) if connection.has_topic(self._state) else None
 
-    def confirm(self, key: bytes, receipt: Receipt, seconds: float) -> None:
-        """Wait until one record is in effect.
+    def confirm(self, key: bytes, receipt: Receipt, seconds: float, offsets: Offsets | None = None) -> None:
+        """Wait until one record is in effect. ``offsets`` has all records of a removal, by partition.
 
         Raises
         ------
@@ -75,7 +75,8 @@ class Acceptance:
         ConflictError
             A write in another partition takes precedence.
         """
-        self.await_job({receipt.partition: receipt.offset + 1}, seconds)
+        written = offsets or {receipt.partition: receipt.offset}
+        self.await_job({partition: offset + 1 for partition, offset in written.items()}, seconds)
         try:
             rejected = self._outcomes.letters.latest(receipt, self._letters_start)
             winner = None if rejected is not None else self._latest_partition(key)
@@ -85,7 +86,7 @@ class Acceptance:
             raise WaitTimeout(f"the job has read the change, but its outcome is not known yet: {error}") from error
         if rejected is not None and (letter := decode_dead_letter(rejected)) is not None:
             raise rejection_error(letter)
-        if winner not in (None, receipt.partition):
+        if winner not in (None, *written):
             raise ConflictError(
                 f"the record has no effect, because partition {winner} of {receipt.topic} has one for the same id with "
                 f"a later timestamp; give all producers the same partitioner (subscriptions.partitioner), and check "

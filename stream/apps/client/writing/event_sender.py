@@ -2,25 +2,17 @@
 
 from __future__ import annotations
 
-import math
-import random
-import time
 from contextlib import suppress
+from types import TracebackType
 from typing import Any
 
 from confluent_kafka import KafkaException
 
+from tocsin.schemas.state_errors import RetriableError
 from tocsin.stream.apps.client.connection import Connection
 from tocsin.stream.apps.client.writing.sender import Sender
 from tocsin.stream.base.common import deadline
 from tocsin.stream.base.config.settings import Settings
-
-PAUSE_SECONDS = 0.005
-"""The least gap between the events of two partitions. It exceeds a timestamp's unit, so the merge sees no tie."""
-
-STAY_SECONDS = 0.1
-STAY_ROUND_TRIPS = 40
-"""A partition is kept for `STAY_SECONDS` and this many round trips, so that moving costs little throughput."""
 
 METADATA_SECONDS = 1.0
 
@@ -28,9 +20,9 @@ METADATA_SECONDS = 1.0
 class EventSender(Sender):
     """A sender for the first of ``topics.events``, which gives events without a key to one partition at a time.
 
-    The job merges partitions by timestamp, but holds no event back for one that it has not seen. So the sender moves
-    to the next partition only when the earlier events are acknowledged, and the clock has advanced. It stops moving at
-    the first such event with a stated time, because stated times can be equal or old.
+    The job merges partitions by timestamp, but holds no event back for one that it has not seen. So the sender follows
+    the connection's rotation only when its earlier events are acknowledged. It stays where it is from its first such
+    event with a stated time on, because the merge could otherwise take that before the earlier ones.
     """
 
     def __init__(self, settings: Settings, connection: Connection) -> None:
@@ -38,30 +30,33 @@ class EventSender(Sender):
         partitioner = settings.kafka.client.get("partitioner", settings.subscriptions.partitioner)
         self._hashes_empty_key = "murmur2" in str(partitioner)
         self._partition: int | None = None
-        self._move_at = -math.inf  # by the clock of the timestamps, so that setting it back delays the move
+        self._stays = False
 
-    def send(self, key: bytes | None, value: bytes | None, **options: Any) -> None:
-        """Like `Sender.send`. An empty key counts as none with librdkafka's default partitioner, which scatters it."""
+    def __exit__(
+        self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
+    ) -> None:
+        try:
+            super().__exit__(kind, error, trace)
+        finally:
+            has_failed = self._sent > self.acknowledged or isinstance(error, RetriableError)
+            if has_failed and self._partition is not None:
+                self._connection.rotation.leave(self._partition)
+
+    def _queue(self, key: bytes | None, value: bytes | None, options: dict[str, Any]) -> None:
+        # An empty key counts as none with librdkafka's default partitioner, which scatters it.
         if key is None or not (key or self._hashes_empty_key):
-            has_time = "timestamp" in options
-            if self._partition is None or (not has_time and time.time() >= self._move_at):
-                self._move()
-            if has_time:
-                self._move_at = math.inf
-            options["partition"] = self._partition
-        super().send(key, value, **options)
+            options["partition"] = self._choose("timestamp" in options)
+        super()._queue(key, value, options)
 
-    def _move(self) -> None:
-        if self._partition is not None:
-            self.flush()
-            time.sleep(PAUSE_SECONDS)
-        began = time.monotonic()
-        partitions = self._available_partitions() or [self._partition or 0]
-        self._move_at = time.time() + STAY_SECONDS + STAY_ROUND_TRIPS * (time.monotonic() - began)
+    def _choose(self, has_time: bool) -> int:
+        self._stays |= has_time
+        rotation = self._connection.rotation
         if self._partition is None:
-            self._partition = random.choice(partitions)
-        else:
-            self._partition = next((one for one in partitions if one > self._partition), partitions[0])
+            self._partition = rotation.choose(has_time, self._available_partitions)
+        elif not self._stays and rotation.choose(False, self._available_partitions) != self._partition:
+            self.flush()
+            self._partition = rotation.choose(False, self._available_partitions)
+        return self._partition
 
     def _available_partitions(self) -> list[int]:
         """Return the partitions that have a leader. If the request fails, the delivery will report the cause."""

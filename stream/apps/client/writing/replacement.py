@@ -5,7 +5,7 @@ The records carry `ATOMIC_HEADER`, so the job matches no event against a part of
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from contextlib import suppress
 from functools import partial
 from hashlib import blake2b
@@ -19,20 +19,24 @@ from tocsin.schemas.limits import NO_LIMITS
 from tocsin.schemas.state_errors import ConflictError
 from tocsin.schemas.validation.id_prefix import check_id_has_prefix, check_prefix
 from tocsin.schemas.validation.output_topic import check_topic_permitted
+from tocsin.schemas.validation.rejections import Rejection
 from tocsin.stream.apps.client.connection import Connection
 from tocsin.stream.apps.client.lookup.catalog import Catalog
-from tocsin.stream.apps.client.reading.reader import entry_of, headers_of, read_topic
+from tocsin.stream.apps.client.lookup.compaction import find_compacted, read_at
+from tocsin.stream.apps.client.reading.reader import read_topic
 from tocsin.stream.apps.client.results import Replacement
 from tocsin.stream.apps.client.writing.acceptance import Acceptance
+from tocsin.stream.apps.client.writing.removal import untimed_tombstones
 from tocsin.stream.apps.client.writing.transaction import Transactions, Write
 from tocsin.stream.apps.client.writing.turns import take_turn
 from tocsin.stream.base.common.offsets import Offsets
 from tocsin.stream.base.common.wording import format_count, note_previous_version
 from tocsin.stream.base.config.settings import Settings
 from tocsin.stream.kafka.dead_letter_record import Headers
-from tocsin.stream.kafka.formats.entries import ATOMIC_HEADER, Entry, merge, supersedes
-from tocsin.stream.kafka.formats.routing_rules import RoutingRules
 from tocsin.stream.kafka.partitioners import PartitionCheck
+from tocsin.stream.records.entries import ATOMIC_HEADER, Entry, merge, supersedes
+from tocsin.stream.records.messages import entry_of, headers_of
+from tocsin.stream.records.routing_rules import RoutingRules
 
 MAX_SUBSCRIPTIONS, MAX_BYTES = 2_000_000, 2**30
 """Limits on the new set, which is held in memory so that it is valid as a whole before anything is sent."""
@@ -53,13 +57,14 @@ class NewSet:
         self.prefix = prefix
         self.based_on: Offsets | None = None
         self.records: dict[bytes, tuple[bytes, bytes]] = {}  # id to JSON record and fingerprint
+        self.rejections: dict[bytes, Rejection] = {}
         self._bytes = 0
         self._check_engine = _engine_check(settings.job.engine)
         self._output_topics = settings.permitted_topics
         self._routing = RoutingRules.of(settings)
 
-    def add(self, subscription: records.Subscription, value: bytes) -> None:
-        """Add a decoded subscription with its JSON record.
+    def add(self, subscription: records.Subscription, value: bytes, mistakes: Iterable[str] = ()) -> None:
+        """Add a decoded subscription with its JSON record, and the messages about it for `check_written`.
 
         Raises
         ------
@@ -73,12 +78,19 @@ class NewSet:
         check_topic_permitted(subscription, self._output_topics)
         self._routing.check(subscription)
         self.records[subscription.id.encode()] = value, _fingerprint(encode_subscription(subscription))
+        self.rejections |= {subscription.id.encode(): one for one in mistakes if isinstance(one, Rejection)}
         self._bytes += len(value)
         if len(self.records) > MAX_SUBSCRIPTIONS or self._bytes > MAX_BYTES:
             raise TocsinError(
                 f"a replacement can have at most {MAX_SUBSCRIPTIONS:,} subscriptions and {MAX_BYTES:,} bytes, so "
                 f"nothing was changed; import a larger set into a new subscriptions topic, and move the job to it"
             )
+
+    def check_written(self, keys: Iterable[bytes]) -> None:
+        """Reject a proven mistake in the records to be written. One that is stored and unchanged stays."""
+        for key in keys:
+            if (found := self.rejections.get(key)) is not None:
+                raise ValidationError(found.code, f"subscription {key.decode()!r:.80}: {found}", found.path)
 
     def has(self, key: bytes, canonical: bytes) -> bool:
         """Return whether the subscription with this id has this canonical record."""
@@ -125,12 +137,14 @@ class _Writer:
     def attempt(self, transactions: Transactions) -> Replacement:
         """Write in one transaction. Since ``transactions`` was created, no earlier replacement can commit.
 
-        Only the first attempt reads the whole topic, so later ones hold the transactional id briefly.
+        Only the first attempt finds the difference, so later ones hold the transactional id briefly.
         """
         if self._difference is None:
             present, self.end = _read_present(self._connection, self._catalog, self._prefix)
+            _mark_compacted(self._connection, present, self._new, self.end)
             any_partition = self._connection.settings.subscriptions.partitioner == "any"
             self._difference = _difference(present, self._new.records, any_partition)
+            self._check_mistakes(present, self._difference[0])
         else:
             self._check_not_overtaken()
         writes, result = self._difference
@@ -140,6 +154,15 @@ class _Writer:
                 if self._new.based_on is not None:
                     self._check_not_edited(self._new.based_on)
         return result
+
+    def _check_mistakes(self, present: Mapping[bytes, _Present], writes: list[Write]) -> None:
+        """Reject a proven mistake, unless the topic has that very record. Its accepted form may be an older one."""
+        new = self._new
+        keys = [write.key for write in writes if write.key in new.rejections]
+        latest = (present[key].latest for key in keys if key in present)
+        positions = {(one.partition, one.offset) for one in latest if one.partition >= 0}
+        stored = {record.key(): record.value() for record in read_at(self._connection, positions, self.end)}
+        new.check_written(key for key in keys if stored.get(key) != new.records[key][0])
 
     def _check_not_edited(self, since: Offsets) -> None:
         connection, topic = self._connection, self._connection.settings.topics.subscriptions
@@ -203,42 +226,50 @@ def find_removed(connection: Connection, catalog: Catalog, new: NewSet) -> list[
 def _read_present(connection: Connection, catalog: Catalog, prefix: bytes) -> tuple[dict[bytes, _Present], Offsets]:
     """Return what the topics hold for each id with the prefix, and the offsets that were read.
 
-    The subscriptions topic has the records that the job has not read yet. The state topic tells which were accepted,
-    and has the subscriptions whose tombstones have expired unread. Without it, no record counts as unchanged.
+    The state topic tells what became of the records that the job has read, and the subscriptions topic has the later
+    ones. Without the state, all of that topic is read, and no record counts as unchanged.
     """
     topic = connection.settings.topics.subscriptions
-    accepted, indexed = _read_accepted(connection, catalog, prefix)
-    present, compacted, end = dict(accepted), set(accepted), connection.end(topic)
+    state, indexed = _read_state(connection, catalog, prefix)
+    present, end = dict(state), connection.end(topic)
     placing = PartitionCheck(connection.settings.subscriptions.partitioner, len(end))
-    for record in chain.from_iterable(read_topic(connection, topic, end)):
-        key, write = record.key() or b"", entry_of(record)
-        if (known := accepted.get(key)) and write.offset <= known.latest.read.get(write.partition, -1):
-            if (write.partition, write.offset) == (known.latest.partition, known.latest.offset):
-                compacted.discard(key)
-        elif key.startswith(prefix) and _is_id(key):
-            old = present.get(key, _ABSENT)
+    for record in chain.from_iterable(read_topic(connection, topic, end, indexed)):
+        if not (key := record.key() or b"").startswith(prefix) or not _is_id(key):
+            continue
+        write, known, old = entry_of(record), state.get(key, _ABSENT), present.get(key, _ABSENT)
+        if write.offset > known.latest.read.get(write.partition, -1):
             removes = record.value() is None and placing.allows(key, write.partition)
-            may_be_live = known is not None or (not removes if supersedes(write, old.latest) else old.may_be_live)
-            is_read = write.offset < indexed.get(write.partition, 0)
-            is_rejected = known is None and is_read and (old.is_rejected or not old.may_be_live)
-            present[key] = _Present(merge(old.latest, write), may_be_live, is_rejected=is_rejected)
-    for key in compacted:  # its tombstone may have expired unread, and a rebuild would then drop it
-        present[key] = present[key]._replace(fingerprint=None)
+            is_accepted = known.may_be_live and not known.is_rejected
+            may_be_live = is_accepted or (not removes if supersedes(write, old.latest) else old.may_be_live)
+            present[key] = _Present(merge(old.latest, write), may_be_live)
     return present, end
 
 
-def _read_accepted(connection: Connection, catalog: Catalog, prefix: bytes) -> tuple[dict[bytes, _Present], Offsets]:
-    """Return the subscriptions in the state topic and offsets that it covers, or neither if it cannot be read."""
-    accepted: dict[bytes, _Present] = {}
+def _read_state(connection: Connection, catalog: Catalog, prefix: bytes) -> tuple[dict[bytes, _Present], Offsets]:
+    """Return the ids in the state topic and offsets that it covers, or neither if it cannot be read."""
+    state: dict[bytes, _Present] = {}
     with suppress(TocsinError):
         indexed = connection.indexed()
-        for key, entry in catalog.entries():
-            if entry.is_live and key.startswith(prefix):
+        for key, entry in catalog.entries(prefix):
+            if entry.is_live:
                 # An id that may have a later, rejected record is written again, so that no replay can restore that.
-                body = entry.record if entry.read == {entry.partition: entry.offset} and not entry.seeded else None
-                accepted[key] = _Present(_position(entry), True, body and _fingerprint(body))
-        return accepted, indexed
-    return accepted, {}
+                body = entry.record if entry.is_alone else None
+                state[key] = _Present(_position(entry), True, body and _fingerprint(body))
+            elif _is_id(key):
+                state[key] = _Present(_position(entry), not entry.can_expire, is_rejected=True)
+        return state, indexed
+    return state, {}
+
+
+def _mark_compacted(connection: Connection, present: dict[bytes, _Present], new: NewSet, end: Offsets) -> None:
+    """Let an id count as changed if its record is gone. A tombstone has then expired unread, so a rebuild drops it."""
+    unchanged = {
+        (one.latest.partition, one.latest.offset): key
+        for key, one in present.items()
+        if key in new.records and one.fingerprint == new.records[key][1]
+    }
+    for key in map(unchanged.__getitem__, find_compacted(connection, unchanged, end)):
+        present[key] = present[key]._replace(fingerprint=None)
 
 
 def _difference(
@@ -246,13 +277,19 @@ def _difference(
 ) -> tuple[list[Write], Replacement]:
     def write(key: bytes, value: bytes | None) -> Write:
         # In the partition of the id's latest record, the write wins whatever the timestamps are.
-        return Write(key, value, _HEADERS, present.get(key, _ABSENT).latest.partition if any_partition else -1)
+        latest = present.get(key, _ABSENT).latest
+        is_contested = any_partition and (latest.timestamp >= 0 or key in live)
+        return Write(key, value, _HEADERS, latest.partition if is_contested else -1)
+
+    def remove(key: bytes) -> list[Write]:
+        tombstones = untimed_tombstones(key, present[key].latest.read if any_partition else ())
+        return [one._replace(headers=one.headers + _HEADERS) for one in tombstones] or [write(key, None)]
 
     live = {key: found.fingerprint for key, found in present.items() if found.may_be_live}
     counted = {key for key in live if not present[key].is_rejected}
     added = [write(key, value) for key, (value, _) in new.items() if key not in counted]
     changed = [write(key, new[key][0]) for key in new if key in counted and live[key] != new[key][1]]
-    removed = [write(key, None) for key in live if key not in new]
+    removed = [tombstone for key in live if key not in new for tombstone in remove(key)]
     gone = sum(key not in new for key in counted)
     result = Replacement(len(added), len(changed), gone, len(new) - len(added) - len(changed))
     return [*added, *changed, *removed], result

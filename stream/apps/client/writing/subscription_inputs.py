@@ -1,22 +1,29 @@
-"""Validates the subscriptions that an application passes to `tocsin.Client.replace`, and reports likely mistakes."""
+"""Validates the subscriptions that an application passes to a `tocsin.Client` in bulk, and reports the problems."""
 
 from __future__ import annotations
 
 import warnings
-from collections.abc import Iterable, Mapping
-from functools import partial
+from collections.abc import Callable, Iterable, Mapping
 from typing import Any
 
 import msgspec
 
 from tocsin.index.api.conversion import warn_of_repeated_ids
 from tocsin.index.api.results import Subscription
-from tocsin.index.api.subscription_records import iterate_subscriptions
+from tocsin.index.api.subscription_records import Rejected, iterate_subscriptions
+from tocsin.index.api.tables import Table
+from tocsin.schemas import records
 from tocsin.schemas.errors import ValidationError
+from tocsin.stream.apps.client.results import WaitTimeout
 from tocsin.stream.apps.client.writing import encoding
+from tocsin.stream.apps.client.writing.bulk import Rejections
 from tocsin.stream.apps.client.writing.encoding import Body
 from tocsin.stream.apps.client.writing.replacement import NewSet
+from tocsin.stream.base.common.wording import format_count
 from tocsin.stream.base.config.settings import Settings
+
+Inputs = Iterable[Subscription | tuple[str, Body] | Mapping[str, Any] | str | bytes] | Mapping[str, Body] | Table
+ErrorHandler = Callable[[str, ValidationError], object]
 
 
 class Mistakes:
@@ -29,27 +36,78 @@ class Mistakes:
         """Report a likely mistake in a subscription that is valid."""
         from tocsin.schemas.imports.bool_queries import AmbiguousQueryWarning
 
-        self.by_id[id_] = (*self.by_id.get(id_, ()), message)
+        self.by_id[id_] = (*self.by_id.get(id_, ()), str(message))  # msgspec encodes no subclass of str
         warnings.warn(f"subscription {id_!r:.80}: {message}", AmbiguousQueryWarning, stacklevel=1)
 
 
-def to_new_set(
-    given: Iterable[Subscription | tuple[str, Body]] | Mapping[str, Body],
-    prefix: str | None,
+def to_new_set(given: Inputs, prefix: str | None, settings: Settings, mistakes: Mistakes) -> NewSet:
+    """Return the set, or raise a `ValidationError` that names the first invalid id."""
+    new = NewSet(settings, prefix)
+    _validate(given, settings, mistakes, new.add, None, may_be_stored=True)
+    return new
+
+
+def to_values(given: Inputs, settings: Settings, on_error: ErrorHandler | None) -> dict[bytes, bytes]:
+    """Return the last valid record of each id. Without ``on_error``, raise like `to_new_set`."""
+    values: dict[bytes, bytes] = {}
+
+    def keep(subscription: records.Subscription, value: bytes, _: list[str]) -> None:
+        values[subscription.id.encode()] = value
+
+    _validate(given, settings, Mistakes(), keep, on_error, may_be_stored=False)
+    return values
+
+
+def report_rejections(rejections: Rejections, on_error: ErrorHandler | None) -> int:
+    """Pass each rejection to ``on_error`` and return their number. Without it, raise one error for all."""
+    errors = []
+    try:
+        for key, error in rejections:
+            errors.append(_with_id(key.decode(), error))
+            if on_error is not None:
+                on_error(key.decode(), errors[-1])
+    except WaitTimeout:
+        if on_error is not None or not errors:  # otherwise it would hide that some were never sent
+            raise
+    if errors and on_error is None:
+        count, first = format_count(len(errors), "subscription"), errors[0]
+        message = f"all were written except {count}; pass on_error to get each. The first is {first.message}"
+        raise ValidationError(first.code, message, first.path)
+    return len(errors)
+
+
+def _validate(
+    given: Inputs,
     settings: Settings,
     mistakes: Mistakes,
-) -> NewSet:
-    """Return the set, or raise a `ValidationError` that names the first invalid id."""
-    new, ids = NewSet(settings, prefix), []
-    for id_, body in map(_as_pair, iterate_subscriptions(given)):
-        ids.append(id_)
+    accept: Callable[[records.Subscription, bytes, list[str]], None],
+    on_error: ErrorHandler | None,
+    *,
+    may_be_stored: bool,
+) -> None:
+    """Pass each valid subscription to ``accept`` with its record and its mistakes, and warn of repeated ids."""
+    ids = []
+    unreadable: Rejected = []
+    for id_, body in map(_as_pair, iterate_subscriptions(given, None if on_error is None else unreadable)):
         try:
             value = encoding.subscription_value(body, {})
-            new.add(encoding.check_subscription(id_, value, settings, partial(mistakes.add, id_)), value)
+            messages: list[str] = []
+            accept(encoding.check_subscription(id_, value, settings, messages.append, may_be_stored), value, messages)
+            for message in messages:
+                mistakes.add(id_, message)
+            ids.append(id_)
         except ValidationError as error:
-            raise ValidationError(error.code, f"subscription {id_!r:.80}: {error.message}", error.path) from None
+            if on_error is None:
+                raise _with_id(id_, error) from None
+            on_error(id_, _with_id(id_, error))
+    if on_error is not None:
+        for id_, problem in unreadable:
+            on_error(id_, problem)
     warn_of_repeated_ids(ids, mistakes.add)
-    return new
+
+
+def _with_id(id_: str, error: ValidationError) -> ValidationError:
+    return ValidationError(error.code, f"subscription {id_!r:.80}: {error.message}", error.path)
 
 
 def _as_pair(given: Subscription | tuple[str, Body]) -> tuple[str, Body]:

@@ -1,16 +1,36 @@
 // Requests to the HTTP API. The user is asked for a token when the server wants one.
 
-import { byId, setNotice } from "./dom.js";
+import { byId, setNotice, setOutcome } from "./dom.js";
 
 const TOKEN = "tocsin-token";
+const LINK = "#sign-in=";
 const NO_RESPONSE = "The server does not respond; check that tocsin serve is running.";
 let signingIn = null;
+let isOffline = false;
+const linkUsed = useLink();
+
+// Opening the link in a tab that already shows the console loads nothing.
+addEventListener("hashchange", () => location.hash.startsWith(LINK) && location.reload());
 
 // The id is not part of the path, because browsers resolve the segments "." and ".." even if they are encoded.
-export const subscriptionPath = (id) => `subscription?id=${encodeURIComponent(id)}`;
+const subscriptionPath = (id) => `subscription?id=${encodeURIComponent(id)}`;
 
-// A new job can take longer than the default timeout for its first micro-batch.
-export const changePath = (id) => `${subscriptionPath(id)}&timeout=120`;
+/** Return the accepted subscription with this id, or null. */
+export function findSubscription(id, signal) {
+  return request("GET", subscriptionPath(id), undefined, signal).catch((error) => {
+    if (error.status !== 404) throw error;
+    return null;
+  });
+}
+
+/** Change the version that has this `etag`, or for none, an id that must be new. Return the receipt and the new tag. */
+export async function changeSubscription(method, id, etag, body) {
+  const condition = etag ? { "If-Match": etag } : { "If-None-Match": "*" };
+  // A new job can take longer than the default timeout for its first micro-batch.
+  const response = await send(method, `${subscriptionPath(id)}&timeout=120`, body, undefined, condition);
+  // A proxy that compresses responses marks their tags as weak.
+  return { ...(await response.json()), etag: response.headers.get("ETag")?.replace(/^W\//, "") };
+}
 
 /**
  * Return the decoded response. A body that is a string is sent as it is, and any other as JSON.
@@ -45,14 +65,17 @@ export async function* serverEvents(path, signal) {
   }
 }
 
-async function send(method, path, body, signal) {
+async function send(method, path, body, signal, condition) {
   const text = typeof body === "string" ? body : JSON.stringify(body);
+  await linkUsed;
   for (;;) {
     const token = sessionStorage.getItem(TOKEN);
-    const headers = { "Content-Type": "application/json", ...(token && { Authorization: `Bearer ${token}` }) };
+    const headers = { "Content-Type": "application/json", ...condition, ...(token && { Authorization: `Bearer ${token}` }) };
     const response = await fetch(`api/${path}`, { method, headers, body: text, signal }).catch((error) => {
+      isOffline ||= !signal?.aborted;
       throw signal?.aborted ? error : new Error(NO_RESPONSE);
     });
+    if (isOffline) showReconnection();
     if (response.ok) return response;
     if (response.status !== 401) {
       const error = await response.json().catch(() => ({ message: `The server responded with ${response.status}.` }));
@@ -60,6 +83,24 @@ async function send(method, path, body, signal) {
     }
     if (token === sessionStorage.getItem(TOKEN)) await (signingIn ??= askForToken(token !== null));
   }
+}
+
+/** A failed action keeps a notice, because it is not repeated. The lists and the preview load again. */
+function showReconnection() {
+  isOffline = false;
+  for (const notice of document.querySelectorAll(".notice:not([role=alert])")) {
+    if (notice.textContent.includes(NO_RESPONSE)) setOutcome(notice, "warn", "The server is back, but this step got no answer. Try it again.");
+  }
+  dispatchEvent(new Event("reconnect"));
+}
+
+/** Exchange the code in the server's link for the token. If that fails, the user is asked for the token. */
+async function useLink() {
+  if (!location.hash.startsWith(LINK)) return;
+  const body = location.hash.slice(LINK.length);
+  history.replaceState(null, "", location.pathname);
+  const response = await fetch("sign-in", { method: "POST", body }).catch(() => null);
+  if (response?.ok) sessionStorage.setItem(TOKEN, (await response.json()).token);
 }
 
 async function askForToken(wasRejected) {

@@ -39,6 +39,12 @@ export function setOutcome(node, tone, message) {
   setNotice(node, message);
 }
 
+/** Disable a button that writes JSON if the job reads another format, and say so in a hint. */
+export function requireJson(button, hint, format) {
+  button.disabled = format !== "json";
+  setNotice(hint, button.disabled ? `The console writes JSON, but the topic has the format ${format}. Use a Kafka producer.` : null);
+}
+
 /** Mark a button as unusable. The `disabled` attribute would take the keyboard's focus away from it. */
 export function setDisabled(button, disabled) {
   button.ariaDisabled = String(disabled);
@@ -76,10 +82,10 @@ export function updateList(list, items, keyOf, render) {
   if (hadFocus && !list.contains(document.activeElement)) list.parentElement.focus();
 }
 
-/** Call `search` with the text of a search box when it is submitted, left or emptied. */
+/** Call `search` with the trimmed text of a search box when it is submitted, left or emptied. */
 export function onSearch(input, search) {
   input.form.onsubmit = (event) => event.preventDefault();
-  input.onchange = () => search(input.value);
+  input.onchange = () => search(input.value.trim());
   input.oninput = () => input.value === "" && search("");
 }
 

@@ -1,32 +1,43 @@
 // The filter editor: highlighting, inline errors, the preview, and subscribing.
 
-import { changePath, request, subscriptionPath } from "./api.js";
+import { request } from "./api.js";
 import { byId, element, fill, latestOnly, runOnce, setNotice, setOutcome, sleep } from "./dom.js";
 import { highlight } from "./highlight.js";
+import { formatLabels, parseLabels } from "./labels.js";
 import { readPolicy, showPolicy, summarisePolicy } from "./policy.js";
 import { renderPreview } from "./preview.js";
+import { saveSubscription } from "./saving.js";
 
 const TYPING_SECONDS = 0.3;
 const filter = byId("filter");
 const scope = byId("scope");
 const nextPreview = latestOnly();
-let loaded = null; // the stored subscription that the form was filled from
+
+// The stored subscription that the form stands for, or null, and the form's fields when it was loaded or saved.
+// Each filling of the form has its own object, so a slow save cannot affect a later one.
+let opened = { stored: null, fields: readFields() };
 
 export function startEditor(onSaved) {
   filter.oninput = scope.oninput = byId("mode").onchange = byId("threshold").oninput = byId("policy").oninput = refresh;
   filter.onscroll = () => (byId("highlight").scrollTop = filter.scrollTop);
   byId("id").oninput = labelButton;
-  byId("clear").onclick = () => edit(null);
+  byId("editor").oninput = () => setNotice(byId("saved"), null);
+  byId("clear").onclick = () => fillForm(null);
+  addEventListener("beforeunload", (event) => hasDraft() && event.preventDefault());
+  addEventListener("reconnect", refresh);
   byId("editor").onsubmit = (event) => {
     event.preventDefault();
-    runOnce(byId("save"), () => save().then(onSaved, showRejection));
+    runOnce(byId("save"), () => save().then(onSaved));
   };
   refresh();
 }
 
-/** Fill the form from a subscription, or empty it. */
+/** Open a subscription in the form. */
 export function edit(subscription) {
-  loaded = subscription;
+  if (!hasDraft() || confirm(`Discard the unsaved changes in the form, and edit ${subscription.id}?`)) fillForm(subscription);
+}
+
+function fillForm(subscription) {
   filter.value = subscription?.filter ?? "";
   scope.value = subscription?.scope ?? "";
   byId("id").value = subscription?.id ?? "";
@@ -38,14 +49,18 @@ export function edit(subscription) {
   showPolicy(subscription?.alert);
   const kept = ["topic", "not_before", "not_after"].filter((name) => subscription?.[name]);
   setNotice(byId("kept"), kept.length ? `Also saved: ${kept.map((name) => `${name} ${subscription[name]}`).join(", ")}.` : null);
+  opened = { stored: subscription, fields: readFields() };
+  setNotice(byId("saved"), null);
   labelButton();
   refresh();
   filter.focus();
 }
 
-/** Follow a pause from the list, so that the next update does not undo it. */
-export function showPaused(id, paused) {
-  if (loaded?.id === id) byId("paused").checked = paused;
+/** Follow a pause from the list, so that the next update neither undoes it nor takes it for someone else's. */
+export function showPaused(before, after) {
+  if (opened.stored?.etag !== before.etag) return;
+  opened.stored = after;
+  opened.fields.paused = byId("paused").checked = after.paused;
 }
 
 /** Point out the job's top-k limit, which can keep a matching subscription from being notified. */
@@ -53,7 +68,17 @@ export function showTop(top) {
   setNotice(byId("top"), top > 0 ? `Each event notifies only its top ${top} matches. A priority raises the score.` : null);
 }
 
-const isUpdate = () => loaded?.id === byId("id").value;
+function readFields() {
+  const inputs = [...byId("editor").querySelectorAll("input, select, textarea")];
+  return Object.fromEntries(inputs.map(({ id, name, type, checked, value }) => [id || name, type === "checkbox" ? checked : value]));
+}
+
+const hasDraft = () => JSON.stringify(readFields()) !== JSON.stringify(opened.fields);
+
+/** Only a newly typed id is trimmed, because a stored one may have spaces around it. */
+const readId = () => (opened.stored && byId("id").value === opened.fields.id ? opened.stored.id : byId("id").value.trim());
+
+const isUpdate = () => opened.stored?.id === readId();
 
 function labelButton() {
   byId("save").textContent = isUpdate() ? "Update" : "Subscribe";
@@ -69,7 +94,6 @@ async function refresh() {
   const signal = nextPreview();
   const preview = byId("preview");
   byId("threshold-field").hidden = byId("mode").value !== "threshold";
-  setNotice(byId("saved"), null);
   summarisePolicy();
   paint();
   if (!filter.value.trim()) {
@@ -114,44 +138,29 @@ function stringIndex(text, line, column) {
 }
 
 async function save() {
-  const id = byId("id").value;
-  // An update or a copy keeps the fields that the form cannot edit: the output topic and the validity period.
-  const { id: _, activity, ...kept } = loaded ?? {};
-  const options = { priority: Number(byId("priority").value), labels: readLabels(), paused: byId("paused").checked };
-  const record = { ...kept, ...condition(), ...options };
-  if (!isUpdate() && (await mayExist(id)) && !confirm(`Replace the existing subscription ${id}?`)) return;
-  if (isUpdate() && loaded.scope && !record.scope && !confirm(`Remove the scope, so that ${id} sees all events?`)) return;
-  showOutcome("", "Waiting for the job to accept it…");
-  const { warnings = [] } = await request("PUT", changePath(id), record);
-  loaded = { id, ...record };
-  labelButton();
-  const notes = warnings.map((warning) => ` Warning: ${warning}.`).join("");
-  showOutcome(notes ? "warn" : "good", `The job has accepted ${id}.${notes}`);
+  const form = opened;
+  const id = readId();
+  const fields = readFields();
+  const base = isUpdate() ? form.stored : null;
+  try {
+    // An update or a copy keeps the fields that the form cannot edit: the output topic and the validity period.
+    const options = { id, priority: Number(fields.priority), labels: parseLabels(fields.labels), paused: fields.paused };
+    const record = { ...form.stored, ...condition(), ...options };
+    showOutcome("", `Waiting for the job to accept ${id}…`);
+    const receipt = await saveSubscription(id, record, base);
+    if (!receipt) return showOutcome("warn", "Nothing was saved. To see the stored version, press Edit in the list.");
+    Object.assign(form, { stored: { ...record, etag: receipt.etag }, fields });
+    labelButton();
+    const notes = (receipt.warnings ?? []).map((warning) => ` Warning: ${warning}.`);
+    if (form === opened && hasDraft()) notes.push(" Your later changes are not saved.");
+    showOutcome(notes.length ? "warn" : "good", `The job has accepted ${id}.${notes.join("")}`);
+  } catch ({ status, message }) {
+    const isUnsaid = status === 422 && base && !base.paused && !message.includes("previous version");
+    showOutcome("bad", `${form === opened ? "" : `${id}: `}${message}${isUnsaid ? "; the previous version still matches" : ""}`);
+  }
 }
 
-function showRejection({ status, message }) {
-  const isUnsaid = status === 422 && isUpdate() && !loaded.paused && !message.includes("previous version");
-  showOutcome("bad", isUnsaid ? `${message}; the previous version still matches` : message);
-}
-
-function mayExist(id) {
-  return request("GET", subscriptionPath(id)).then(() => true, (error) => error.status !== 404);
-}
-
-const showOutcome = (tone, message) => setOutcome(byId("saved"), tone, message);
-
-function formatLabels(labels) {
-  return Object.entries(labels).map((pair) => pair.join("=").replace(/[\r\n]/g, " ")).join(", ");
-}
-
-/** Parse the labels field. If it is unchanged, the stored labels are kept, as their text may be ambiguous. */
-function readLabels() {
-  const text = byId("labels").value;
-  if (loaded && text === formatLabels(loaded.labels)) return loaded.labels;
-  const pairs = text.split(/,(?=[^,]*=)/).filter((pair) => pair.trim()).map((pair) => {
-    const parts = /^([^=]+)=(.*)$/.exec(pair.trim());
-    if (!parts) throw new Error(`"${pair.trim()}" is not a label; write name=value.`);
-    return [parts[1].trim(), parts[2].trim()];
-  });
-  return Object.fromEntries(pairs);
+function showOutcome(tone, message) {
+  setOutcome(byId("saved"), tone, message);
+  if (byId("editor").contains(document.activeElement)) byId("saved").scrollIntoView({ block: "nearest" });
 }

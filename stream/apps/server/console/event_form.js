@@ -15,7 +15,7 @@ const nextTest = latestOnly();
 const nextExplanation = latestOnly();
 
 export function startEventForm(onPublished) {
-  input.oninput = byId("event-key").oninput = clearResults;
+  byId("event-form").oninput = clearResults;
   // Enter in a field presses the first button, so only the button itself can publish.
   byId("event-form").onsubmit = (event) => {
     event.preventDefault();
@@ -36,12 +36,12 @@ function clearResults() {
 async function test() {
   const signal = clearResults();
   let event = input.value;
-  let id = byId("event-subscription").value;
+  let id = byId("event-subscription").value.trim();
   setOutcome(outcome, "", "Matching…");
   try {
     event = withKey(event, byId("event-key").value);
-    const { matches } = await request("POST", "match", event, signal);
-    showMatches(matches, event, id);
+    const { matches, total } = await request("POST", "match?total=true", event, signal);
+    showMatches(matches, total, event, id);
     id ||= matches[0]?.id;
   } catch (error) {
     // The job creates the index with its first subscription.
@@ -58,13 +58,16 @@ function hasNoSubscriptions(signal) {
   return request("GET", "subscriptions?limit=1", undefined, signal).then((page) => !page.subscriptions.length, () => false);
 }
 
-function showMatches(matches, event, explainedId) {
+function showMatches(matches, total, event, explainedId) {
   if (!matches.length) {
     const advice = explainedId ? "" : " To see why, enter an id under “Explain for” and test again.";
     setOutcome(outcome, "warn", `No subscription matches.${advice}`);
     return;
   }
-  setOutcome(outcome, "good", `This event matches ${formatCount(matches.length, "subscription", "subscriptions")}. A test ignores alert policies.`);
+  const limit = total > matches.length ? `, of which the best ${formatNumber(matches.length)} would be notified` : "";
+  const miss = explainedId && !matches.some(({ id }) => id === explainedId) ? ` ${explainedId} would not be notified.` : "";
+  const count = formatCount(total, "subscription", "subscriptions");
+  setOutcome(outcome, miss ? "warn" : "good", `This event matches ${count}${limit}.${miss} A test ignores alert policies.`);
   const links = matches.slice(0, SHOWN_MATCHES).map(({ id }) => linkButton(id, `Explain ${id}`, () => explain(id, event)));
   const more = matches.length - links.length;
   fill(byId("event-matches"), links, more > 0 && element("span.muted", `and ${formatNumber(more)} more`));

@@ -29,7 +29,7 @@ function describeAlert({ status, key, reference, total, incident }, remark) {
   return element("p.notice", `${details.filter(Boolean).join(", ")}. ${remark}`);
 }
 
-function renderExplanation({ explanation, attributes }, notified = explanation.score, alert = null) {
+function renderExplanation({ explanation, attributes, warnings = [] }, notified = explanation.score, alert = null) {
   const { subscription, matches, score, priority, in_time, validity_hint, in_scope, scope, paused, place, nodes } = explanation;
   const verdict = matches ? element("span.pill.good", `score ${formatNumber(score, 3)}`) : element("span.pill.bad", "no match");
   const hasChanged = !paused && (alert?.status === "resolved" ? (score ?? 0) : score) !== notified;
@@ -51,6 +51,7 @@ function renderExplanation({ explanation, attributes }, notified = explanation.s
     ...(scope ? [element("p.muted", "Scope"), tree(scope.slice(0, SHOWN_NODES)), element("p.muted", "Filter")] : []),
     tree(nodes.slice(0, SHOWN_NODES)),
     nodes.length > SHOWN_NODES && element("p.muted", `and ${formatNumber(nodes.length - SHOWN_NODES)} more nodes`),
+    ...warnings.map((warning) => element("p.muted", `Warning: ${warning}`)),
     element("details", element("summary.muted", "Event"), attributeList(attributes)),
   ];
 }

@@ -2,6 +2,7 @@
 
 import { request } from "./api.js";
 import { byId, element, formatNumber, formatTime, latestOnly, onSearch, setNotice, setText, updateList } from "./dom.js";
+import { searchQuery } from "./labels.js";
 import { formatKey, TONES } from "./policy.js";
 
 const SHOWN = 100;
@@ -12,19 +13,19 @@ let search = "";
 export function startFiring() {
   onSearch(byId("firing-query"), (text) => {
     search = text;
+    updateList(list, []);
+    list.nextElementSibling.hidden = true;
     setText(byId("firing-note"), "loading…");
     loadFiring();
   });
 }
 
-/** The search is a label, or else a subscription's id. */
 export async function loadFiring() {
   const signal = nextLoad();
-  const query = new URLSearchParams({ limit: SHOWN, ...(search && { [search.includes("=") ? "label" : "subscription"]: search }) });
   try {
-    const { incidents, total, time } = await request("GET", `firing?${query}`, undefined, signal);
+    const { incidents, total, time } = await request("GET", `firing?limit=${SHOWN}&${searchQuery(search)}`, undefined, signal);
     updateList(list, incidents, (incident) => JSON.stringify(incident), entry);
-    list.nextElementSibling.hidden = false;
+    setNotice(list.nextElementSibling, search ? "Nothing that fits this search is firing." : "Nothing is firing.");
     setText(byId("firing-note"), `${total > SHOWN ? `the first ${SHOWN} of ` : ""}${formatNumber(total)} as of ${formatTime(time)}`);
     setNotice(byId("firing-error"), null);
   } catch (error) {

@@ -1,7 +1,7 @@
 // Starts the console's panels, and keeps the lists up to date.
 
 import { loadDeadLetters, showRejected, startDeadLetters } from "./dead_letters.js";
-import { sleep } from "./dom.js";
+import { byId, requireJson, sleep } from "./dom.js";
 import { showTop, startEditor } from "./editor.js";
 import { startEventForm } from "./event_form.js";
 import { loadFiring, startFiring } from "./firing.js";
@@ -35,6 +35,13 @@ async function loadNewDeadLetters() {
   if (await loadDeadLetters()) lettersLoaded = began;
 }
 
+// A quick action has ended before the second click of a double click, which would repeat it.
+addEventListener("click", (event) => {
+  if (event.detail < 2 || !event.target.matches("button:is(.primary, .link)")) return;
+  event.preventDefault();
+  event.stopPropagation();
+}, { capture: true });
+
 startEditor(loadSubscriptions);
 startEventForm(resume);
 startNotifications();
@@ -44,8 +51,10 @@ startFiring();
 repeat(loadSubscriptions);
 repeat(loadNewDeadLetters);
 repeat(loadFiring);
-watchStatus(({ top, rates }) => {
+watchStatus(({ top, rates, events_format, subscriptions_format }) => {
   rejected = rates && Object.values(rates.dead_letters).reduce((sum, count) => sum + count, 0);
   showTop(top);
+  requireJson(byId("publish"), byId("event-format"), events_format);
+  requireJson(byId("save"), byId("subscription-format"), subscriptions_format);
   showRejected(rejected);
 });

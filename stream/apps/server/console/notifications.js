@@ -1,7 +1,9 @@
 // The recent and the live notifications, and the explanation of the selected one.
 
-import { request, serverEvents } from "./api.js";
-import { byId, element, fill, formatNumber, formatTime, latestOnly, onSearch, setNotice, setText, sleep } from "./dom.js";
+import { findSubscription, request, serverEvents } from "./api.js";
+import {
+  byId, element, fill, formatCount, formatNumber, formatTime, latestOnly, onSearch, setNotice, setText, sleep,
+} from "./dom.js";
 import { showExplanation } from "./explanation.js";
 import { formatKey, TONES } from "./policy.js";
 
@@ -9,13 +11,16 @@ const PER_SECOND = 5;
 const RECENT_ROWS = 20;
 const KEPT_ROWS = 100;
 const RETRY_SECONDS = 3;
+const WAITING = "Waiting for notifications. To get one, subscribe and then publish a matching event.";
 const rows = byId("notifications");
 const nextStream = latestOnly();
 const nextExplanation = latestOnly();
 let followed = "";
 let connection = "connecting";
 let isPaused = false;
-let held = []; // the notifications that arrived while the list had to stand still, oldest first
+// What arrived while the list had to stand still, oldest first: notifications, and gaps. A gap has the number that was
+// `skipped`, which is Infinity if it is unknown.
+let held = [];
 
 export function startNotifications() {
   byId("pause").onclick = () => (isPaused ? resume() : pause());
@@ -61,10 +66,11 @@ function pause() {
 /** Start a new list, for one subscription or, if the id is empty, for all. */
 async function follow(subscription) {
   const signal = nextStream();
-  const query = new URLSearchParams({ rate: PER_SECOND, ...(subscription && { subscription }) });
+  const query = new URLSearchParams({ rate: PER_SECOND, ...(subscription && { subscription, burst: KEPT_ROWS }) });
   followed = subscription;
   held = [];
   fill(rows);
+  setText(byId("live-empty"), "Loading…");
   setConnection("connecting");
   resume();
   let recent; // the keys of the earlier notifications, once they are shown
@@ -72,9 +78,11 @@ async function follow(subscription) {
     try {
       for await (const { type, data } of serverEvents(`notifications?${query}`, signal)) {
         if (type === "error") throw new Error(data.message);
+        if (type === "ready" && recent) hold({ skipped: Infinity });
         // After the stream has started, so that no notification falls between the two.
         recent ??= await showRecent(subscription, signal);
-        if (type === "notification" && !recent.has(keyOf(data))) held = [...held, data].slice(-KEPT_ROWS);
+        if (type === "skipped") hold({ skipped: data.count });
+        if (type === "notification" && !recent.has(keyOf(data))) hold(data);
         setConnection("live");
       }
       setConnection("reconnecting");
@@ -85,18 +93,37 @@ async function follow(subscription) {
   }
 }
 
-/** Append the latest notifications and return their keys. The live ones matter more, so a failure is not reported. */
+function hold(item) {
+  if (item.skipped && held.at(-1)?.skipped) held.at(-1).skipped += item.skipped;
+  else held.push(item);
+  if (held.length > KEPT_ROWS) held.splice(0, 2, { skipped: (held[0].skipped ?? 1) + (held[1].skipped ?? 1) });
+}
+
+/** Append the latest notifications and return their keys. The live ones matter more, so a failure does not stop them. */
 async function showRecent(subscription, signal) {
   const query = new URLSearchParams({ limit: RECENT_ROWS, ...(subscription && { subscription }) });
   const answer = await request("GET", `notifications/recent?${query}`, undefined, signal).catch(() => null);
   signal.throwIfAborted();
   const notifications = answer?.notifications ?? [];
+  if (!answer) setText(byId("live-empty"), "The earlier notifications could not be read. Waiting for new ones.");
+  else if (!subscription) setText(byId("live-empty"), WAITING);
+  else if (!notifications.length) describeWait(subscription, signal).then((text) => signal.aborted || setText(byId("live-empty"), text));
   for (const row of notifications.map(createRow)) {
     row.classList.add("earlier");
     rows.append(row);
   }
   setTabStop(rows.firstElementChild);
   return new Set(notifications.map(keyOf));
+}
+
+/** Say why a subscription's list is empty. */
+async function describeWait(id, signal) {
+  const found = await findSubscription(id, signal).catch(() => ({}));
+  if (!found) return `There is no subscription ${id}. Enter a whole id, or press Watch in the list of subscriptions.`;
+  const last = found.activity?.last_match;
+  const past = last ? `${id} last matched on ${new Date(last).toLocaleString("en-GB")}. ` : "";
+  const future = found.paused ? "It is paused, so none will come." : "Waiting for new ones.";
+  return `${past}The latest records have no notification for ${id}; older ones are not searched. ${future}`;
 }
 
 const keyOf = ({ subscription, event, alert }) => JSON.stringify([subscription, event, alert]);
@@ -111,13 +138,24 @@ function setConnection(state, error) {
 function update() {
   const isStill = isPaused || rows.contains(document.activeElement);
   if (!isStill && held.length) {
-    rows.prepend(...held.splice(0).reverse().map(createRow));
+    for (const item of held.splice(0)) rows.prepend(item.skipped ? createGap(item.skipped) : createRow(item));
     while (rows.children.length > KEPT_ROWS) rows.lastElementChild.remove();
     setTabStop(rows.firstElementChild);
   }
   const flow = isStill ? `paused${held.length ? ", with new ones waiting" : ""}` : `live, at most ${PER_SECOND} per second`;
   setText(byId("live-state"), connection === "live" ? flow : connection);
   setText(byId("pause"), isPaused ? "Resume" : "Pause");
+}
+
+/** Return a row for a gap. It takes the place of one at the top of the list, and adds that one's number. */
+function createGap(count) {
+  const above = rows.querySelector(".gap:first-child");
+  const skipped = count + (above?.skipped ?? 0);
+  above?.remove();
+  const text = skipped === Infinity
+    ? "The connection was lost, so notifications may be missing here"
+    : `${formatCount(skipped, "notification", "notifications")} skipped`;
+  return Object.assign(element("tr.gap", Object.assign(element("td", text), { colSpan: 4 })), { tabIndex: -1, skipped });
 }
 
 function createRow(notification) {
@@ -165,6 +203,7 @@ function select(row) {
 function explain(row, { subscription, score, alert, event: { topic, partition, offset } }) {
   pause();
   select(row);
+  byId("explanation").scrollIntoView({ block: "nearest" });
   const body = { subscription, position: { topic, partition, offset } };
   showExplanation(byId("explanation"), body, nextExplanation(), score, alert);
 }

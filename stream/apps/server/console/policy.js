@@ -34,7 +34,7 @@ function readOption({ name, type, checked, value }) {
   const text = value.trim();
   if (name === "per") return text && text.split(",").map((part) => part.trim()).filter(Boolean);
   if (name === "expect") return parseOrKeep(text);
-  return name === "count" && /^\d+$/.test(text) ? Number(text) : text;
+  return ["count", "at_most"].includes(name) && /^\d+$/.test(text) ? Number(text) : text;
 }
 
 /** Text that is not JSON goes to the server as it is, whose error says what the field takes. */

@@ -11,6 +11,7 @@ export function renderPreview(report, isScoped) {
   const problems = report.problems.map((problem) => problem.message);
   const warnings = [...new Set([...report.warnings, ...problems, ...(report.alerts?.warnings ?? [])])];
   const notices = () => warnings.map((warning) => element("p.notice.warn", warning));
+  if (report.invalid && !report.events) warnings.push(`${formatCount(report.invalid, "record is", "records are")} invalid; check events.format and the dead letters`);
   if (!report.events) return [...notices(), element("p.empty", `The filter is valid. There are no ${events} to preview it on yet.`)];
   if (!report.complete) warnings.push("the filter is slow, so only a part of the sample was evaluated");
   const skipped = report.tombstones ? `, not counting ${formatCount(report.tombstones, "tombstone", "tombstones")}` : "";

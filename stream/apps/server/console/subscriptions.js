@@ -1,12 +1,13 @@
 // The list of subscriptions: paging, search, and the actions on each.
 
-import { changePath, request, subscriptionPath } from "./api.js";
+import { changeSubscription, request } from "./api.js";
 import {
   byId, element, formatCount, formatNumber, isDisabled, latestOnly, linkButton, onSearch, setDisabled, setNotice,
   setOutcome, setText, updateList,
 } from "./dom.js";
 import { edit, showPaused } from "./editor.js";
 import { filterCode } from "./highlight.js";
+import { searchQuery } from "./labels.js";
 import { watch } from "./notifications.js";
 import { formatPolicy } from "./policy.js";
 
@@ -30,6 +31,9 @@ export function startSubscriptions() {
 
 async function turnTo(pages) {
   cursors = pages;
+  // If the search fails, the earlier entries must not look like its result.
+  if (!pages.length) updateList(list, []);
+  list.nextElementSibling.hidden = true;
   for (const id of ["previous", "next"]) setDisabled(byId(id), true);
   setNotice(byId("changed"), null);
   await loadSubscriptions();
@@ -43,7 +47,7 @@ export async function loadSubscriptions() {
     nextCursor = page.next;
     updateList(list, page.subscriptions, ({ activity, ...fields }) => JSON.stringify(fields), entry);
     page.subscriptions.forEach((one, at) => setText(list.children[at].querySelector(".notes"), notes(one)));
-    list.nextElementSibling.hidden = false;
+    setNotice(list.nextElementSibling, search ? "No subscription fits this search." : "No subscriptions.");
     setDisabled(byId("previous"), cursors.length === 0);
     setDisabled(byId("next"), nextCursor === null);
     setNotice(byId("subscriptions-error"), null);
@@ -52,19 +56,11 @@ export async function loadSubscriptions() {
   }
 }
 
-/** The search is a label, or else an id from which the list starts. */
-async function fetchPage(signal) {
-  const isLabel = search.includes("=");
-  const after = cursors.at(-1) ?? (isLabel ? "" : search);
-  const query = new URLSearchParams({ limit: PAGE_SIZE, ...(after && { after }), ...(isLabel && { label: search }) });
-  const page = await request("GET", `subscriptions?${query}`, undefined, signal);
-  if (search && cursors.length === 0) {
-    const exact = await request("GET", subscriptionPath(search), undefined, signal).catch((error) => {
-      if (error.status !== 404) throw error;
-    });
-    if (exact) page.subscriptions.unshift(exact);
-  }
-  return page;
+function fetchPage(signal) {
+  const query = searchQuery(search);
+  query.set("limit", PAGE_SIZE);
+  if (cursors.length) query.set("after", cursors.at(-1));
+  return request("GET", `subscriptions?${query}`, undefined, signal);
 }
 
 function notes({ priority, mode, topic, activity }) {
@@ -80,7 +76,7 @@ function notes({ priority, mode, topic, activity }) {
     alert?.evicted && `${formatNumber(alert.evicted)} evicted`,
     alert?.late && `${formatNumber(alert.late)} ignored as late`,
     alert?.ignored && `${formatNumber(alert.ignored)} without a key or a usable number`,
-    alert?.unrelated && `${formatNumber(alert.unrelated)} ended by unrelated events; set until`,
+    alert?.unrelated && `${formatNumber(alert.unrelated)} lapsed`,
   ];
   return parts.filter(Boolean).join(" · ");
 }
@@ -92,8 +88,8 @@ function entry(subscription) {
     "span.end.row",
     linkButton("Edit", `Edit ${id}`, () => edit(subscription)),
     linkButton("Watch", `Watch ${id}`, () => watch(id)),
-    linkButton(action, `${action} ${id}`, () => setPaused(id, !paused)),
-    linkButton("Delete", `Delete ${id}`, () => remove(id)),
+    linkButton(action, `${action} ${id}`, () => setPaused(subscription, !paused)),
+    linkButton("Delete", `Delete ${id}`, () => remove(subscription)),
   );
   const pills = Object.entries(labels).map((pair) => element("span.pill", pair.join("=")));
   if (alert) pills.unshift(element("span.pill.warn", `alert: ${formatPolicy(alert)}`));
@@ -107,24 +103,24 @@ function entry(subscription) {
   );
 }
 
-function remove(id) {
-  if (confirm(`Delete the subscription ${id}?`)) change("DELETE", id, "delete");
+function remove(subscription) {
+  if (confirm(`Delete the subscription ${subscription.id}?`)) change("DELETE", subscription, "delete");
 }
 
-async function setPaused(id, paused) {
-  if (await change("PATCH", id, paused ? "pause" : "resume", { paused })) showPaused(id, paused);
+function setPaused(subscription, paused) {
+  const onDone = ({ etag }) => showPaused(subscription, { ...subscription, paused, etag });
+  change("PATCH", subscription, paused ? "pause" : "resume", { paused }, onDone);
 }
 
-/** Send a change, show its outcome, and return whether it succeeded. The verb ends in "e". */
-async function change(method, id, verb, body) {
+/** Change the version that is listed, and show the outcome. The verb ends in "e". */
+async function change(method, { id, etag }, verb, body, onDone) {
   setOutcome(byId("changed"), "", `Waiting for the job to ${verb} ${id}…`);
   try {
-    await request(method, changePath(id), body);
+    const receipt = await changeSubscription(method, id, etag, body);
+    onDone?.(receipt);
     setOutcome(byId("changed"), "good", `The job has ${verb}d ${id}.`);
-    await loadSubscriptions();
-    return true;
   } catch (error) {
     setOutcome(byId("changed"), "bad", error.message);
-    return false;
   }
+  await loadSubscriptions();
 }

@@ -112,13 +112,3 @@ def test_crowded_needles_are_found_when_the_budget_for_long_ones_runs_out():
 def test_a_long_chain_of_prefixes_is_not_compared_again_at_each_position():
     """That would need about 10**11 steps."""
     assert Search([b"aa", *(b"a" * 255 + b"A" + b"x" * n for n in range(1_100))]).find(b"a" * 300_000) == [b"aa"]
-
-
-def test_the_functions_of_the_first_release_still_work():
-    group, needles = np.array([0, 0, 0, 1], np.int32), ByteRows.of([b"a", b"ab", b"b", b"ba"])
-    parent = substrings.prefix_parents(group, needles)
-    assert parent.tolist() == [-1, 0, -1, -1]
-    found = substrings.find_needles(
-        ByteRows.of([b"ab", b"sba"]), 1, np.array([0, 3]), np.array([3, 4]), needles, parent
-    )
-    assert [own.tolist() for own in found] == [[0, 1], [2, 3]]

@@ -68,9 +68,6 @@ def test_a_preview_spares_a_name_that_some_elements_have_and_still_corrects_a_ty
         ("a = field(b)", {"a": "Süd", "b": "SÜD"}, "only in case"),
         ("path ends with '.json'", {"path": "a.JSON"}, 'add "ignore case"'),
         ("any t where (to = 'Ann')", {"t": [{"to": "ann"}]}, "only in case"),
-        ("\"$key\" = 'eu-7'", {"$key": b"eu-7"}, "is the Base64 of 'eu-7'"),
-        ("\"$key\" != 'eu-7'", {"$key": b"eu-7"}, "Base64"),
-        ("\"$headers.type\" starts with 'lab.'", {"$headers": {"type": b"lab.result"}}, "decode the bytes"),
     ],
 )
 def test_a_value_that_is_not_read_as_it_looks_gets_a_hint(text, event, words):

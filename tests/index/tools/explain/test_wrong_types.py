@@ -30,7 +30,6 @@ def evidence_of(text, record):
         ("a starts with '4'", 404, "404 is a number, not a string"),
         ("a > time '2026-01-01'", 1772352000000, "1772352000000 is a number, not a time; use from_epoch_millis(a)"),
         ("hour(a) = 8", "1772352000", "'1772352000' is a string, not a time; use from_epoch_seconds(to_number(a))"),
-        ("hour(a) = 8", "2026-03-01 08:00", "'2026-03-01 08:00' has no time zone; give it one with to_time(a, 'UTC')"),
         ("a version > '1'", 1.5, "1.5 is a number, not a version"),
         ("a in cidr '10.0.0.0/8'", "host", "'host' is a string, not an IP address"),
         ("a exists", {"b": 1}, 'a is an object, not a value; test its fields, or use "a is object"'),

@@ -29,7 +29,7 @@ NOW = datetime(2026, 1, 1, tzinfo=UTC)
 def warnings_of(record):
     found = []
     fields = {"filter": record} if isinstance(record, str) else record
-    lint_subscription("s", json.dumps(fields).encode(), warn=found.append)
+    lint_subscription("s", json.dumps(fields).encode(), warn=found.append, may_be_stored=True)
     return found
 
 
@@ -44,7 +44,6 @@ def warnings_of(record):
         ("kind like 'order.*'", "the * in 'order.*' is no wildcard of \"like\""),
         ("file ilike '*.log'", "write %"),
         ("kind glob 'order.%'", 'no wildcard of "glob"; write *'),
-        ("code glob 'x[^0-9]'", "write [!"),
         ("path glob '+/door'", "the level + in"),
         ("path like 'home/#'", "use starts with"),
         ("subject in ('a', 'orders.>')", "the level > in 'orders.>'"),
@@ -132,7 +131,10 @@ def test_the_quick_test_passes_every_constant_filter_on(data):
 @settings(max_examples=300)
 @given(rich_subscription("s", 5))
 def test_the_analysis_accepts_every_valid_subscription(subscription):
-    assert lint_subscription("s", encode_subscription(subscription), warn=str).mode == subscription.mode
+    assert (
+        lint_subscription("s", encode_subscription(subscription), warn=str, may_be_stored=True).mode
+        == subscription.mode
+    )
 
 
 @pytest.mark.parametrize("operand", ["lower(a)", "lower(a.0)", "lower(`$keys`)", "lower(length(a))", "upper(a)"])
@@ -213,9 +215,9 @@ def test_a_matcher_warns_once_of_a_group_that_nobody_has():
 def test_a_matcher_warns_once_of_matches_that_share_the_absent_key():
     matcher = Matcher()
     matcher.add("run", "x = 1", alert={"per": "host", "on_change": True})
-    matcher.add("many", "x = 2", alert={"per": "host", "count": 2, "within": "1h"})
+    matcher.add("many", "x = 2", alert={"per": "host", "cooldown": "1h"})
     with warnings.catch_warnings(action="error"):
         matcher.notify([{"x": 1}, {"x": 2, "host": "a"}, {"x": 3}], [NOW] * 3)
     with pytest.warns(AmbiguousQueryWarning, match="and host exists") as caught:
-        assert [len(matcher.notify([{"x": 2}], [NOW])[0]) for _ in range(2)] == [0, 1]
+        assert [len(matcher.notify([{"x": 2}], [NOW])[0]) for _ in range(2)] == [1, 0]
     assert len(caught) == 1

@@ -81,7 +81,7 @@ def test_check_warns_about_a_constant_filter(plain_event: str) -> None:
     always, never = "every event matches this filter", "no event can match this filter"
     expected = {
         "dep_delay > 60 or not dep_delay > 60": f'{always} because of "dep_delay > 60" and "not dep_delay > 60"',
-        "gate is null or gate exists": f'{always} because of "gate not exists" and "gate exists"',
+        "gate not exists or gate exists": f'{always} because of "gate not exists" and "gate exists"',
         "origin = 'JFK' and not (origin = 'JFK' and true)": (
             f"{never} because of \"origin = 'JFK'\" and \"not origin = 'JFK'\""
         ),
@@ -90,13 +90,11 @@ def test_check_warns_about_a_constant_filter(plain_event: str) -> None:
             f'{never} because of "carrier = 1" and "carrier not in (1, 2)"'
         ),
         "length(carrier) < 0 and origin = 'JFK'": f'{never} because "length(carrier) < 0" never holds',
-        "year(carrier) != '2020'": f"{always} because \"year(carrier) != '2020'\" always holds",
     }
     results = run_each(["check", filter_, plain_event] for filter_ in expected)
     for (call, result), message in zip(results, expected.values(), strict=True):
         assert result.returncode == (0 if message.startswith(always) else 1), call
-        *causes, last = result.stderr.splitlines()
-        assert (last, len(causes)) == (f"tocsin: warning: {message}", "year(" in message), call
+        assert result.stderr.splitlines() == [f"tocsin: warning: {message}"], call
 
 
 def test_the_warning_in_the_filter_documentation_is_the_real_output(plain_event: str) -> None:

@@ -1,4 +1,4 @@
-"""``tocsin dead-letters --replay`` sends truncated records whole, tells of failures, and with ``--new`` sends once."""
+"""``tocsin dead-letters --replay`` sends truncated records whole, tells of failures, and sends each once."""
 
 import json
 import random
@@ -11,10 +11,13 @@ import pytest
 from confluent_kafka import Consumer, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, NewTopic
 
+import tocsin
 from tests.support.waiting import wait_for
 from tocsin.schemas.records import DeadLetter
 from tocsin.stream.apps.client.reading.reader import TopicReader
 from tocsin.stream.apps.client.replaying import redelivery, replay_marks
+from tocsin.stream.apps.client.results import REPLAYED
+from tocsin.stream.base.config.settings import load_settings
 from tocsin.stream.kafka.dead_letter_record import dead_letter_record, record_bytes
 
 NOW = time.time_ns() // 1_000_000
@@ -50,7 +53,7 @@ class Outages:
         line.produce(line.dead_letters, letters)
 
     def replay(self, *options):
-        return self.line("dead-letters", "--replay", *(options or ("--reason", "destination", "--new")))
+        return self.line("dead-letters", "--replay", *(options or ("--reason", "destination")))
 
     def received(self, tenant):
         return [record.value() for record in self.line.messages(self.topic(tenant))]
@@ -73,11 +76,11 @@ def test_a_truncated_record_is_replayed_whole_and_one_that_is_gone_fails_the_com
     assert found == [(b"k", LARGE, small, NOW), (b"k", LARGE[:697_000], large, NOW)]
     assert line.messages(line.events)[3].headers()[:1] == large
 
-    failed = outages.replay("--at", "0/1", "--set", "notifications.ids_header=ids")
+    failed = outages.replay("--at", "0/1", "--again", "--set", "notifications.ids_header=ids")
     assert (failed.returncode, "has lost the header ids" in failed.stderr) == (1, True)
     for answer in outages.admin.delete_records([TopicPartition(line.events, 0, 1)]).values():
         answer.result(30)
-    failed = outages.replay("--at", "0/0")
+    failed = outages.replay("--at", "0/0", "--again")
     assert (failed.returncode, f"no longer in {line.events}" in failed.stderr) == (1, True)
     outages.offset = 1  # as if the topic had been recreated
     outages.reject("b", LARGE[::-1])
@@ -98,11 +101,28 @@ def test_each_outage_is_replayed_once_and_a_failed_record_stays_new(outages, mon
     listed = line("dead-letters", "--new")
     assert (sorted(json.loads(one)["offset"] for one in listed.stdout.splitlines()), listed.stderr) == ([2, 5, 6], "")
     outages.create("b")
-    assert "replayed 2 records, skipped 1" in outages.replay().stderr
+    assert "replayed 2 records, skipped 5" in outages.replay().stderr
     assert (outages.received("a"), outages.received("b")) == ([b"1", b"2", b"3", b"4", b"6"], [b"5"])
     done = outages.replay("--destination", outages.topic("b"), "--new")
     assert (done.returncode, "no new dead letters" in done.stderr) == (0, True)
     assert len(line("dead-letters").stdout.splitlines()) == 7
+
+
+@pytest.mark.parametrize("tenant", ["a", ""], ids=["destination", "events"])
+def test_the_command_and_the_client_repeat_a_replay_only_if_told_to(outages, tenant):
+    line = outages.line
+    outages.reject(tenant, b"1", b"2", b"3")
+    outages.create("a")
+    with tocsin.Client(settings=load_settings(environ=line.environment)) as client:
+        letters = client.dead_letters()
+        assert client.replay(letters[:1]).sent == letters[:1]
+        assert "replayed 2 records, skipped 1" in outages.replay("--last", "3").stderr
+        second = outages.replay("--last", "2")
+        assert (second.returncode, second.stdout, "--again" in second.stderr) == (0, "", True)
+        assert client.replay(letters) == tocsin.Replay([], [(letter, REPLAYED) for letter in letters])
+        assert client.replay(letters[:1], again=True).sent == letters[:1]
+    assert "replayed 3 records" in outages.replay("--last", "3", "--again").stderr
+    assert len(line.messages(outages.topic("a")) if tenant else line.messages(line.events)[3:]) == 7
 
 
 def numbers(start, stop):
@@ -133,7 +153,7 @@ def test_a_replay_warns_of_records_that_their_destination_may_delete_at_once(out
     done = outages.replay()
     (warning,) = (line for line in done.stderr.splitlines() if "retention.ms" in line)
     assert (done.returncode, f"{outages.topic('short')} gets 2 records" in warning) == (0, True)
-    assert f"'tocsin dead-letters --destination {outages.topic('short')} --replay'" in warning
+    assert f"'tocsin dead-letters --destination {outages.topic('short')} --replay --again'" in warning
 
 
 def test_a_rejected_chunk_is_sent_singly_and_in_order(outages, monkeypatch):
@@ -174,7 +194,7 @@ def test_a_terminated_replay_has_marked_what_it_sent(outages, number):
     outages.reject("a", *values)
     outages.create("a")
     with closing(Consumer({"bootstrap.servers": line.bootstrap, "group.id": "look"})) as consumer:
-        with line.start("dead-letters", "--destination", topic, "--new", "--replay", stdout=subprocess.DEVNULL) as run:
+        with line.start("dead-letters", "--destination", topic, "--replay", stdout=subprocess.DEVNULL) as run:
             while consumer.get_watermark_offsets(TopicPartition(topic, 0), 30)[1] <= 1_000 and run.poll() is None:
                 time.sleep(0.005)
             run.send_signal(number)
@@ -201,7 +221,8 @@ def test_an_open_transaction_of_the_job_hides_no_mark(outages, monkeypatch):
     def abort_after_the_first_batch(reader, end=None):
         batches = read_to(reader, end)
         yield next(batches)
-        job.abort_transaction(60)
+        if end is not None:  # the read for the marks
+            job.abort_transaction(60)
         yield from batches
 
     with monkeypatch.context() as patch:

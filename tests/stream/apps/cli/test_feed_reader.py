@@ -32,7 +32,10 @@ def titled(title, declared):
 @pytest.fixture
 def read(capsys):
     """Return a function that gives the events of a feed and its warnings."""
-    return lambda feed: (read_feed(feed.encode() if isinstance(feed, str) else feed), capsys.readouterr().err)
+    return lambda feed, encoding=None: (
+        read_feed(feed.encode() if isinstance(feed, str) else feed, encoding),
+        capsys.readouterr().err,
+    )
 
 
 def photo(caption):
@@ -65,7 +68,7 @@ def test_a_nested_element_replaces_no_field(read, holder):
         ("<m:title>No</m:title><dc:title>No</dc:title><title>Tide</title><x:title>No</x:title>", "title", "Tide"),
         ("<title>The &lt;dialog&gt; element</title>", "title", "The <dialog> element"),
         ("<title>&lt;b&gt;Ebb&lt;/b&gt; &amp;amp; flow</title>", "title", "Ebb & flow"),
-        ("<title>CafÃ©</title><description>&#147;Nord&#148;</description>", "text", "Café\n“Nord”"),
+        ("<title>CafÃ©</title><description>&#147;Nord&#148;</description>", "text", "CafÃ©\n“Nord”"),
         (
             "<description><![CDATA[<p a='>'>x<y, ?a&copy=2<!-- <p> --><style>p{}</style>]]></description>",
             "text",
@@ -205,16 +208,31 @@ def test_a_download_is_rejected_wherever_it_is_cut_off(read):
         ("“Café” €", "ISO-8859-1", "cp1252", False),
         ("ข่าว", "windows-874", "cp874", False),
         ("Новости", "koi8-r", "koi8-r", False),
-        ("Café", "utf-8", "utf-16", False),
+        ("Café", "utf-8", "utf-16", True),
+        ("Café", "iso-8859-1", "utf-8-sig", True),
         ("Café", "utf-16", "utf-16-be", False),
         ("Café", "utf-16", "utf-8", True),
         ("Новости", "windows-1251", "utf-8", True),
-        ("“Café”", "utf-8", "cp1252", True),
     ],
 )
 def test_encodings_are_read_as_browsers_read_them(read, title, declared, written, is_warned):
     (event,), warnings = read(titled(title, declared).encode(written))
     assert (event["title"], bool(warnings)) == (title, is_warned)
+
+
+def test_a_feed_that_is_not_in_its_declared_encoding_needs_the_option(read):
+    feed = titled("“Café”", "utf-8").encode("cp1252")
+    with pytest.raises(TocsinError, match=r"not valid UTF-8, first in line 1.*--encoding"):
+        read(feed)
+    (event,), warnings = read(feed, "cp1252")
+    assert (event["title"], warnings) == ("“Café”", "")
+
+
+def test_one_stray_byte_is_replaced_with_a_warning_and_a_written_replacement_character_is_kept(read):
+    (event,), warnings = read(titled("\ufffd\ufffd\na#", "utf-8").encode().replace(b"#", b"\xe9"))
+    assert event["title"] == "\ufffd\ufffd a\ufffd"
+    assert "in line 2" in warnings
+    assert "--encoding" in warnings
 
 
 @pytest.mark.parametrize("declared", ["utf-8", "klingon", "zlib"])

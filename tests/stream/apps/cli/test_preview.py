@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import json
 
+import pyarrow as pa
+import pyarrow.parquet as pq
 import pytest
 
 from tests.support.stream.command_line import CommandLine
@@ -33,6 +35,20 @@ def test_the_report_shows_the_rate_the_predicates_and_the_matches():
         "score\tsource\tevent",
         '1\tline 1\t{"delay":75,"origin":"JFK"}',
     ]
+
+
+@pytest.mark.parametrize("options", [(), ("--time-field", "at", "--cooldown", "1h", "--per", "car.make")], ids=len)
+def test_a_narrowed_parquet_file_has_the_report_of_its_whole_rows(options, tmp_path):
+    rows = [
+        {"at": f"2026-05-01T{n % 24:02}:00:00Z", "fare": n % 7, "city": f"c{n}", "car": {"make": n % 3, "year": n}}
+        for n in range(300)
+    ]
+    pq.write_table(pa.Table.from_pylist(rows), tmp_path / "rides.parquet", row_group_size=40)
+    arguments = "fare > 3 or citty = 'x'", "--json", "--sample", "30", "--show", "30", *options
+    narrowed = in_process("preview", *arguments, str(tmp_path / "rides.parquet"))
+    whole = in_process("preview", *arguments, "-", stdin="\n".join(map(json.dumps, rows)))
+    assert (narrowed.stdout, narrowed.stderr) == (whole.stdout.replace('"line ', '"row '), whole.stderr)
+    assert "did you mean city?" in narrowed.stdout
 
 
 def test_json_has_the_best_matches_first():
@@ -84,3 +100,11 @@ def test_the_latest_events_have_their_metadata_and_fill_the_sample_from_any_part
     CommandLine(broker.bootstrap_servers).produce(topic, [{"key": "k", "value": None}, {"value": "null"}])
     report = json.loads(in_process("preview", filter_, "--json", *options).stdout)
     assert (report["events"], report["invalid"], report["tombstones"]) == (21, 1, 1)
+
+
+def test_a_topic_in_another_format_gives_the_first_reason_and_names_the_setting(fresh):
+    assert fresh("topics").returncode == 0
+    fresh.produce(fresh.events, [{"value": b"\0\0\0\0\1\x04o1\x18", "partition": 0}] * 3)
+    reason, count, error = fresh("preview", "total > 10").stderr.splitlines()
+    assert reason.startswith(f"{fresh.events}/0/2 skipped: ")
+    assert (count, "check events.format" in error) == ("skipped 3 records that the job would reject", True)

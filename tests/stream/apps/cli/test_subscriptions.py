@@ -6,6 +6,7 @@ import pytest
 from typer.testing import CliRunner
 
 from tests.support.stream.indexing import Indexing
+from tocsin.stream.apps.cli.client import subscriptions
 from tocsin.stream.apps.cli.command_table import app
 from tocsin.stream.monitoring.counts.store import CountStore
 
@@ -26,6 +27,7 @@ def run(*arguments, stdin="", servers="127.0.0.1:1"):
         ("index import FILE --wait", LINE, 2, "needs --replace"),
         ("dead-letters --replay", "", 2, "choose records"),
         ("dead-letters --replay --last 1 --follow", "", 2, "cannot be combined"),
+        ("dead-letters --again", "", 2, "needs --replay"),
         ("dead-letters --at 17", "", 2, "not PARTITION/OFFSET"),
     ],
 )
@@ -35,7 +37,8 @@ def test_these_end_before_connecting(command, text, code, message, tmp_path):
     assert (result.exit_code, message in result.stderr) == (code, True), result.stderr
 
 
-def test_a_listing_pages_and_imports_as_it_is(broker, tmp_path):
+def test_a_listing_pages_and_imports_as_it_is(broker, tmp_path, monkeypatch):
+    monkeypatch.setattr(subscriptions, "TABLE_ROWS", 1)
     job = Indexing(broker.bootstrap_servers, tmp_path)
     names = {"job.name": job.settings.job.name, "job.checkpoint_dir": tmp_path, "topics.subscriptions": job.source}
 
@@ -47,8 +50,9 @@ def test_a_listing_pages_and_imports_as_it_is(broker, tmp_path):
     job.start()
     job.catch_up()
     job.stop()
+    assert len(tocsin("subscriptions", "list").stdout.splitlines()) == 2
     first = tocsin("subscriptions", "list", "--limit", "1")
-    fields = {"priority": 2.0, "not_after": "2030-01-01T00:00:00Z", "labels": {"desk": "ops"}}
+    fields = {"priority": 2.0, "not_after": "2030-01-01T23:59:59.999999Z", "labels": {"desk": "ops"}}
     assert json.loads(first.stdout) == {"id": "a b", "filter": "x = 1"} | fields
     assert "--after 'a b'" in first.stderr
     assert tocsin("subscriptions", "list", "--label", "desk=ops").stdout == first.stdout

@@ -24,7 +24,7 @@ def test_only_the_long_warm_spell_of_a_log_fires(direction):
     report, told = preview(log([4] * 5 + [9] * 15 + [4] * 1100 + [9] * 21 + [4])[::direction], *WARM)
     expected = {"events": 1142, "matches": 36, "seconds": 1141 * 60, "firing": 1, "resolved": 1, "warnings": []}
     assert expected.items() <= report["alerts"].items()
-    assert told.count("are read as UTC") == len(told.splitlines()) == 1
+    assert told == ""
 
 
 def test_a_smaller_sample_is_the_end_of_the_log():
@@ -56,3 +56,13 @@ def test_an_event_without_one_readable_time_is_skipped_with_the_expected_form(ti
 def test_the_option_is_named_where_it_is_missing_and_needs_a_file():
     assert "--time-field" in in_process("preview", "a > 1", "-", "--cooldown=1m", stdin='{"a": 2}').stderr
     assert in_process("preview", "a > 1", "--time-field=at").exit_code == 2
+
+
+@pytest.mark.parametrize(("unit", "per_second"), [("seconds", 1), ("millis", 1000)])
+def test_a_count_since_the_epoch_is_read_with_the_function_that_the_message_names(unit, per_second):
+    lines = "\n".join(json.dumps({"ts": ts}) for ts in (1772438400 * per_second, 1772438490 * per_second, "x", 1e30))
+    call = f"from_epoch_{unit}(ts)"
+    assert call in in_process("preview", "ts > 0", "-", "--time-field=ts", stdin=lines).stderr
+    result = in_process("preview", "ts > 0", "-", "--json", "--cooldown=1m", f"--time-field={call}", stdin=lines)
+    report = json.loads(result.stdout)
+    assert (report["alerts"]["seconds"], report["alerts"]["firing"], report["invalid"]) == (90, 2, 2)

@@ -20,8 +20,8 @@ from tocsin.schemas.filters.parser import parse_filter
 from tocsin.schemas.records import Event, Subscription
 from tocsin.stream.apps.preview import recent_events as sample
 from tocsin.stream.base.config.settings import load_settings
-from tocsin.stream.kafka.formats import reference_decoding
-from tocsin.stream.kafka.formats.decoding import Decoding
+from tocsin.stream.records import reference_decoding
+from tocsin.stream.records.decoding import Decoding
 
 
 def test_verify_exits_with_0_when_nothing_differs(index: Path, tmp_path: Path) -> None:

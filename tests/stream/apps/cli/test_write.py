@@ -30,7 +30,8 @@ def test_subscribe_puts_the_filter_on_the_topic_and_unsubscribe_a_null_value(toc
     assert (result.returncode, result.stdout) == (0, "")
     assert "subscribed s-1" in result.stderr
     assert tocsin("unsubscribe", "s-1").returncode == 0
-    assert [value for key, value in tocsin.records(tocsin.subscriptions) if key == b"s-1"] == [
+    values = [value for key, value in tocsin.records(tocsin.subscriptions) if key == b"s-1"]
+    assert sorted(values, key=lambda value: value is None) == [
         {
             "filter": "price > 5 and kind = 'a'^2",
             "priority": 1.5,
@@ -38,7 +39,7 @@ def test_subscribe_puts_the_filter_on_the_topic_and_unsubscribe_a_null_value(toc
             "not_after": "2026-12-31T00:00:00Z",
             "labels": {"desk": "ops", "note": "a=b"},
         },
-        None,
+        *(None, None),  # one in each partition
     ]
 
 

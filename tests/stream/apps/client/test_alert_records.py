@@ -17,8 +17,8 @@ from tocsin.schemas.records import AlertDetails
 from tocsin.stream.apps.cli.client.listen import _describe_alert, _matches, _table
 from tocsin.stream.apps.client.reading.streams import format_alert
 from tocsin.stream.apps.server import policy_schema
-from tocsin.stream.kafka.formats.record_headers import copied_headers
 from tocsin.stream.kafka.topics import ensure_topics
+from tocsin.stream.records.record_headers import copied_headers
 
 ALERT = {"key": {"host": ["a\x1b"], "zone": []}, "status": "resolved"}
 AVRO = AvroNotificationEncoder()

@@ -40,13 +40,16 @@ class Blocking:
 
 
 class TestMemoryClient(ClientContract):
+    def let_a_second_pass(self, client):
+        client.advance(timedelta(seconds=1))
+
     @pytest.fixture
     def client(self):
         with MemoryClient() as client:
             yield client
 
 
-class TestAsyncMemoryClient(ClientContract):
+class TestAsyncMemoryClient(TestMemoryClient):
     @pytest.fixture
     def client(self):
         with asyncio.Runner() as runner, Blocking(runner, AsyncMemoryClient()) as client:
@@ -92,9 +95,7 @@ def test_a_sum_has_its_total_and_counts_the_matches_that_it_ignores():
 
 
 def test_the_settings_of_the_job_apply():
-    client = MemoryClient(
-        settings={"job.top": 1, "job.include_event": True, "job.alert_hide_unmatched": True, "topics.outputs": "own"}
-    )
+    client = MemoryClient(settings={"job.top": 1, "job.include_event": True, "topics.outputs": "own"})
     client.subscribe("second", "a = 1")
     client.subscribe("first", "a = 1", priority=1, topic="own")
     client.subscribe("run", "b > 0", alert={"per": "a", "on_change": True, "resolved": True})
@@ -106,6 +107,15 @@ def test_the_settings_of_the_job_apply():
         ("firing", "shown", True),
         ("resolved", None, False),
     ]
+
+
+def test_a_scope_shows_the_event_that_ends_a_run_and_a_lapse_cites_none():
+    client = MemoryClient()
+    client.subscribe("run", "b > 0", scope="a = 1", alert={"per": "a", "on_change": True, "resolved": True})
+    client.publish_many([{"a": 1, "b": 1}, {"a": 1, "b": 0}, {"a": 1, "b": 1}, {"a": 1}], keys=list("wxyz"))
+    client.advance(timedelta(minutes=5))
+    cited = [(one.event.key, one.event.partition) for one in client.notifications(from_beginning=True, timeout=0)]
+    assert cited == [("w", 0), ("x", 0), ("y", 0), (None, -1)]
 
 
 def test_json_that_only_the_job_accepts_is_matched_and_included_as_strict_json():
@@ -164,3 +174,15 @@ def test_the_dead_letter_of_an_update_says_that_the_previous_version_still_match
     (letter,) = client.dead_letters()
     assert letter.message.endswith("; any previous version still matches")
     assert client.get("s").scope is None
+
+
+def test_a_member_that_joined_before_another_filter_committed_is_refused_when_it_reads():
+    client = MemoryClient()
+    client.replace({"a": "x = 1", "b": "x = 1"})
+    client.publish({"x": 1})
+    with client.notifications("b", group="g") as second, client.notifications("a", group="g") as first:
+        assert first.poll(0) == []  # the first member has all topics
+        assert len(second.poll(0)) == 1
+        second.commit()
+        with pytest.raises(tocsin.TocsinError, match="a group of its own"):
+            first.poll(0)

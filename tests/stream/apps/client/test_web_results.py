@@ -28,7 +28,13 @@ def results():
     letter = msgspec.structs.replace(client.dead_letters()[0], value=b"\xff")
     return [
         *(receipt, notification, notification.event, notification.alert, letter, client.replay([letter])),
-        *(client.get("s"), client.match_count("s"), client.alert_count("s"), *client.firing(), client.replace({})),
+        *(
+            client.get("s"),
+            client.match_count("s"),
+            client.alert_count("s"),
+            *client.firing(),
+            client.replace({}, allow_empty=True),
+        ),
         *(*matcher.match({"a": 1}), *matcher.notify([{"a": 1}])[0], matcher.explain("s", {"a": 2})),
     ]
 

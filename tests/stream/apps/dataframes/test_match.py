@@ -16,6 +16,7 @@ from pyspark.sql import functions as sf
 import tocsin
 from tests.e2e.oracle import answer, as_subscriptions
 from tests.support.failing_builds import fail_builds
+from tests.support.index.wide_tables import FILTERS, draw_table
 from tocsin.spark import match
 
 PAGE = Path(__file__).parents[4] / "docs" / "dataframes.md"
@@ -48,6 +49,27 @@ def test_typed_columns_and_json_give_the_oracles_answers(spark):
         assert found == [answer(oracle, event, top or len(filters)) for event in events]
 
 
+@pytest.mark.filterwarnings("ignore::tocsin.AmbiguousQueryWarning")
+def test_only_a_copy_of_the_subscriptions_narrows_the_rows(spark, tmp_path):
+    table = draw_table(random.Random(1), 40)
+    frame = spark.createDataFrame(table)
+    plain = [text for text in FILTERS if not re.search(r"\*|distinct", text)]
+    frame = frame.withColumn("cased", sf.expr("named_struct('x', a, 'X', b)"))
+    structure = ["s is null", "map is not null", "count(l) > 1"]
+    for filters in (plain, structure, ["s.* = 2", "any l where (x = 1)", "cased.X = 1"], ["absent = 1"]):
+        matcher = matcher_of({text: text for text in filters})
+        matched = match(frame.drop("$top"), matcher)
+        expected = matcher.match_many([row.asDict(True) for row in frame.drop("$top").collect()])
+        assert ids(matched) == [[one.id for one in own] for own in expected]
+
+    matcher.save(tmp_path)
+    following, fixed = match(frame, tmp_path), match(frame, matcher, limits=tocsin.Limits(record_bytes=200))
+    matcher.add("later", "rare = 7")
+    matcher.save(tmp_path)
+    assert ids(following) == [["later"] * (rare == 7) for rare in table["rare"].to_pylist()]
+    assert fixed.where("match_error is not null").count() == 0
+
+
 def test_spark_types_mean_what_the_page_states(spark):
     nan = math.nan
     cases = {
@@ -57,11 +79,11 @@ def test_spark_types_mean_what_the_page_states(spark):
         "t timestamp": (datetime(2026, 5, 1, 8, 0, 0, 7, UTC), "t = '2026-05-01T08:00:00.000007Z'"),
         "wall timestamp_ntz": (datetime(2026, 5, 1, 8), "wall = '2026-05-01T08:00:00.000000'"),
         "day date": (date(2026, 5, 1), "day = '2026-05-01'"),
-        "raw binary": (b"hi", "raw = 'aGk='"),
+        "raw binary": (b"hi", "raw = 'hi'"),
         "nothing string": (None, "nothing not exists and nothing is explicit null"),
         "nan double": (nan, "nan not exists"),
         "`x.y` double": (1.5, "x.y = 1.5"),
-        "legs array<struct<km: double>>": ([(nan,), (-math.inf,), None, (2.0,)], "legs.km equals (2)"),
+        "legs array<struct<km: double>>": ([(nan,), (-math.inf,), None, (2.0,)], "legs.km = 2 and legs.km < -1e308"),
         "m map<string, float>": ({"k": nan, "j": 1.0}, "m.k not exists and m.j = 1"),
         "days array<map<date, double>>": ([{date(2026, 5, 1): 2.0}], "`days.2026-05-01` = 2"),
         "at map<timestamp, int>": (
@@ -154,13 +176,15 @@ def test_one_struct_column_holds_every_kind_of_policy_and_a_paused_row_matches_n
 
 
 def test_a_scope_is_a_column(spark):
-    rows = [("all", None), ("odd", "id % 2 = 1")]
+    rows = [("all", "true"), ("odd", "id % 2 = 1")]
     frame = spark.createDataFrame(rows, "id string, scope string").withColumn("filter", sf.lit("id >= 0"))
     assert ids(match(spark.range(2), frame)) == [["all"], ["all", "odd"]]
+    with pytest.raises(tocsin.ValidationError, match="the scope of 'all' is empty"):
+        match(spark.range(2), frame.replace("true", None, "scope"))
 
 
 def test_unsuitable_arguments_are_rejected_before_the_query_runs(spark, tmp_path):
-    events, matcher = spark.range(1), tocsin.Matcher()
+    events, matcher = spark.range(1), matcher_of({"all": "* = 1"})
     valid = spark.range(2).selectExpr("id", "'a = 1' AS filter")
     twice = events.crossJoin(spark.range(1))
     assert ids(match(twice.withColumn("a", sf.lit(1)), valid, columns=["a", "a"])) == [["0", "1"]]

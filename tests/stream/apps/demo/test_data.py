@@ -16,7 +16,7 @@ from hypothesis import strategies as st
 from rich.console import Console
 
 from tocsin.schemas.errors import TocsinError
-from tocsin.schemas.expression import And, Exists, Expression, In, Not, NotExists, NotIn, Or, Range
+from tocsin.schemas.expression import And, AtLeast, Exists, Expression, In, Not, NotExists, NotIn, Or, Range
 from tocsin.schemas.records import Event, EventRef, Notification, Subscription
 from tocsin.schemas.semantics.reference.oracle import as_score, best_matches, matches
 from tocsin.schemas.values import Value
@@ -116,7 +116,7 @@ def test_every_subscription_of_the_demo_is_accepted() -> None:
 
 def test_the_example_subscriptions_use_every_leaf_and_connective() -> None:
     kinds = Counter(type(node) for s in decoded()[: len(load().written)] for node in nodes(s.expression))
-    assert set(kinds) == {And, Or, Not, In, NotIn, Range, Exists, NotExists}
+    assert set(kinds) == {And, Or, Not, AtLeast, In, NotIn, Range, Exists, NotExists}
     excluded = [
         node for s in decoded()[: len(load().written)] for node in nodes(s.expression) if isinstance(node, NotIn)
     ]

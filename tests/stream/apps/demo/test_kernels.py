@@ -66,7 +66,7 @@ def test_the_demo_has_every_kernel_of_the_engine_at_its_mask_width(kernels):
     assert not [kernel for kernel in demo if any(width in kernel for width in other_widths)]
     missing = {kernel.split()[0].rpartition(".")[2] for kernel in rest if not any(w in kernel for w in other_widths)}
     # For Avro and Protobuf, for one field searched in another, and for an event with thousands of strings.
-    assert missing <= {"scan_avro", "write_records", "_rewrite_records", "search_needles"}
+    assert missing <= {"_scan_avro_records", "write_records", "_rewrite_records", "search_needles"}
 
 
 def test_its_job_keeps_to_that_width_and_needs_no_other_kernel(kernels):

@@ -47,6 +47,13 @@ def test_the_guide_passes_and_fails_as_it_says(run):
     assert f"```text\n{done.stdout}```" in GUIDE
 
 
+def test_a_sequence_applies_a_cap_and_a_group_that_it_escapes_is_reported(run):
+    steps = ["- {at: 0s, event: {a: 1}, alerts: [firing]}", "- {at: 1s, event: {a: 1}}"]
+    capped = rule("filter: a = 1", "labels: {user: u}", "alert: {at_most: 1, within: 1m}", "sequence:", *steps)
+    done = run(capped + "- {id: c, filter: a = 2, labels: {user: u}, matches: [{a: 2}]}", "--set=job.group_by=user")
+    assert (done.returncode, done.stdout.count("group_by does not limit the alerts")) == (0, 1), done.stdout
+
+
 def test_it_needs_no_broker_and_starts_no_compiler(tmp_path):
     (tmp_path / "hosts.yaml").write_text(HOSTS)
     environment = os.environ | {"PYTHONPROFILEIMPORTTIME": "1"}

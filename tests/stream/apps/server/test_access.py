@@ -6,20 +6,29 @@ import pytest
 
 from tests.support.stream.served import TOKEN
 from tocsin.schemas.errors import TocsinError
-from tocsin.stream.apps.server.access import Access, require_extra
+from tocsin.stream.apps.server.access import Access, Credentials, require_extra
 
 
-def test_the_default_address_is_loopback_and_needs_no_token():
+def test_the_default_address_is_loopback_and_needs_no_given_token():
     assert (Access().host, Access().token) == ("127.0.0.1", None)
     for host in ("localhost", "::1", "127.0.0.2"):
-        assert Access(host).allows_credentials("")
+        assert not Credentials(Access(host).token).allows("Bearer ")
 
 
 @pytest.mark.parametrize("host", ["0.0.0.0", "::", "", "0", "192.0.2.7", "alerts.example", "localhost.example"])
 def test_any_other_address_requires_a_token(host):
     with pytest.raises(TocsinError, match=r"requires a token.*TOCSIN_TOKEN"):
         Access(host)
-    assert not Access(host, token=TOKEN).allows_credentials("")
+    assert Credentials(Access(host, token=TOKEN).token).allows(f"Bearer {TOKEN}")
+
+
+def test_a_generated_token_is_new_and_its_code_works_once():
+    credentials = Credentials(None)
+    code = credentials.code.encode()
+    assert credentials.token != Credentials(None).token
+    assert not credentials.allows(f"Bearer {credentials.code}")
+    assert [credentials.redeem(one) for one in (b"", code, code, b"")] == [None, credentials.token, None, None]
+    assert Credentials(TOKEN).redeem(b"") is None
 
 
 @pytest.mark.parametrize("token", ["", "short", "sixteen with spaces", "é" * 16])

@@ -7,7 +7,7 @@ from confluent_kafka import Producer
 from playwright.sync_api import expect
 
 from tests.e2e.harness import quiet
-from tests.support.browser import chromium, needs_browser
+from tests.support.browser import chromium, needs_browser, signed_in_page
 from tests.support.schemas import connect_rows as rows
 from tests.support.stream.indexing import Indexing
 from tests.support.stream.own_topics import settings_of_its_own
@@ -54,7 +54,7 @@ def test_the_console_counts_tombstones_and_shows_hints_as_text(broker, tmp_path)
     assert producer.flush(PATIENCE) == 0
     job.catch_up()
     with served(job.settings) as api, chromium() as browser:
-        page = browser.new_page()
+        page = signed_in_page(browser)
         page.goto(api.url)
         page.fill("#filter", 'total > 1000 or "<b>m</b>.a" = 1 and "<b>m</b>.b" = 2')
         preview, timeout = page.locator("#preview"), PATIENCE * 1000

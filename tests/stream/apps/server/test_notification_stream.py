@@ -14,7 +14,7 @@ import pytest
 
 from tests.support.stream.command_line import CommandLine
 from tests.support.stream.own_topics import settings_of_its_own
-from tests.support.stream.served import PATIENCE, read_events, served
+from tests.support.stream.served import PATIENCE, SIGNED_IN, read_events, served
 from tests.support.waiting import wait_for
 from tocsin.stream.apps.server import notification_stream, server
 from tocsin.stream.kafka.topics import ensure_topics
@@ -58,7 +58,7 @@ def open_without_reading(api):
     connection = api.connect()
     connection.connect()
     connection.sock.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 2**17)
-    connection.request("GET", "/api/notifications")
+    connection.request("GET", "/api/notifications", headers=SIGNED_IN)
     return connection.getresponse()
 
 
@@ -71,7 +71,11 @@ def flood(notify, other_reader):
 
 def test_readers_get_their_notifications_and_the_consumer_stops_after_the_last(api, notify):
     forged = "b\n\nevent: error\ndata: {}"
-    with api.events() as everything, api.events("subscription=a") as one, api.events("rate=0.001") as sampled:
+    with (
+        api.events() as everything,
+        api.events("subscription=a") as one,
+        api.events("rate=0.001") as sampled,
+    ):
         notify("a", forged, "a", event_body={"printed": ["on", "several", "lines"]})
         assert (ids(everything, 3), ids(one, 2), ids(sampled, 1)) == (["a", forged, "a"], ["a", "a"], ["a"])
     wait_for(lambda: not is_consuming(), PATIENCE, "the consumer is still running")
@@ -105,19 +109,24 @@ def test_labels_and_a_prefix_choose_from_all_output_topics_in_streams_and_in_the
 def test_the_rate_skips_notifications_and_stopping_ends_the_streams(settings, notify):
     with served(settings) as api, api.events() as everything:
         connection = api.connect()
-        connection.request("GET", "/api/notifications?rate=0.001")
+        connection.request("GET", "/api/notifications?rate=0.001", headers=SIGNED_IN)
         response = connection.getresponse()
         for id_ in "abc":
             notify(id_, id_)
             assert ids(everything, 2) == [id_, id_]
     with closing(connection):
-        assert [data.get("subscription") for _, data in read_events(response)] == [None, "a"]
+        _, (_, first), *others = read_events(response)
+    assert (first["subscription"], {kind for kind, _ in others}) == ("a", {"skipped"})
+    assert sum(data["count"] for _, data in others) == 5
 
 
 def test_the_rate_lets_a_short_burst_through(api, notify):
     with api.events("rate=5") as events:
         notify(*"abcde")
         assert ids(events, 5) == list("abcde")
+    with api.events("rate=0.001&burst=8") as events:
+        notify(*"abcdefgh")
+        assert ids(events, 8) == list("abcdefgh")
 
 
 def test_the_number_of_streams_is_limited(api, monkeypatch):

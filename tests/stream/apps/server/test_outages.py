@@ -3,6 +3,7 @@
 import threading
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
+from unittest.mock import ANY
 
 import pytest
 
@@ -76,13 +77,13 @@ def test_put_accepts_what_get_returns_for_any_id(job):
         stored = api("GET", path).body
         assert stored.items() >= (record | {"id": "..", "filter": "a = 1"}).items()
         assert api("PUT", path, stored | {"priority": 3}).status == 200
-        assert api("GET", path).body == stored | {"priority": 3}
+        assert api("GET", path).body == stored | {"priority": 3, "etag": ANY}
         for policy in POLICIES:
             assert api("PUT", path, record | {"alert": policy, "paused": True}).status == 200
             stored = api("GET", path).body
             assert (stored["alert"], stored["paused"], api("PUT", path, stored).status) == (policy, True, 200)
         assert api("PATCH", path, {"paused": False}).status == 200
-        assert api("GET", path).body == stored | {"paused": False}
+        assert api("GET", path).body == stored | {"paused": False, "etag": ANY}
         assert api("PATCH", path, {"paused": True, "priority": 1}).error == (422, "request.invalid")
         assert api("DELETE", path).status == 200
         assert api("GET", path).error == api("PATCH", path, {"paused": False}).error == (404, "not_found")

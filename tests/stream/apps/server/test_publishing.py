@@ -34,4 +34,4 @@ def test_json_is_not_published_to_a_topic_of_another_format(broker):
     with served(settings_of_its_own(broker, "events.format=avro")) as api:
         reply = api("POST", "/api/events", {"a": 1})
     assert reply.error == (409, "request.format")
-    assert "events.format is avro" in reply.body["message"]
+    assert "has the format avro" in reply.body["message"]

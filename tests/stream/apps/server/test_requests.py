@@ -226,13 +226,14 @@ def test_every_route_rejects_foreign_hosts_and_origins(api, routes):
 
 
 def test_every_route_requires_the_token(overrides, routes):
-    with served(load_settings(None, overrides, {}), token=TOKEN) as api:
+    with served(load_settings(None, overrides, {})) as api:
         for method, path in routes:
             for wrong in ("", "Bearer", f"Bearer {TOKEN[:-1]}", f"Bearer {TOKEN}x", f"Basic {TOKEN}", "Bearer é"):
                 assert api(method, path, Authorization=wrong).error == (401, "request.token")
         assert api("POST", "/console/../api/match", EVENT).error == (405, "request.route")
         assert api("POST", "/api/match", EVENT, Authorization=f"Bearer {TOKEN}").status == 200
-        assert (api("GET", "/").status, api("GET", "/healthz").body) == (200, {"alive": True})
+        assert [api("GET", path, Authorization="").status for path in ("/", "/healthz")] == [200, 200]
+        assert api("GET", "/healthz").body == {"alive": True}
 
 
 def test_the_size_of_a_request_is_limited(api):
@@ -273,7 +274,8 @@ def test_the_command_serves_until_it_is_stopped(overrides, tmp_path):
     with subprocess.Popen(command, stderr=subprocess.PIPE, text=True, env=os.environ) as process:
         try:
             api = Api(re.search(r"http://127\.0\.0\.1:\d+", process.stderr.readline())[0])
-            assert api("POST", "/api/preview", {"filter": "a >"}).status == 401
+            assert process.stderr.readline() == f"the console is at {api.url}\n"
+            assert api("POST", "/api/preview", {"filter": "a >"}, Authorization="").status == 401
             assert api("POST", "/api/preview", {"filter": "a >"}, Authorization=f"Bearer {TOKEN}").status == 422
             with closing(api.connect()) as idle:
                 idle.connect()

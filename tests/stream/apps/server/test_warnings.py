@@ -3,7 +3,7 @@
 import pytest
 from playwright.sync_api import expect
 
-from tests.support.browser import chromium, needs_browser
+from tests.support.browser import chromium, needs_browser, signed_in_page
 from tests.support.stream.indexing import Indexing
 from tests.support.stream.own_topics import settings_of_its_own
 from tests.support.stream.served import PATIENCE, served
@@ -40,7 +40,7 @@ def test_the_console_shows_a_warning_in_the_preview_and_after_saving(broker, tmp
     job = Indexing(broker.bootstrap_servers, tmp_path)
     job.start()
     with served(job.settings) as api, chromium() as browser:
-        page = browser.new_page()
+        page = signed_in_page(browser)
         page.goto(api.url)
         page.fill("#filter", NIGHT)
         expect(page.locator("#preview .notice")).to_contain_text("no single time", timeout=PATIENCE * 1000)

@@ -20,7 +20,7 @@ from tocsin.schemas.records import Subscription
 from tocsin.stream.apps.cli.client.listen import _Match, _table
 from tocsin.stream.apps.demo.display import Display
 from tocsin.stream.base.common.console import console
-from tocsin.stream.monitoring.reporter import Reporter
+from tocsin.stream.base.config.job_log import JobLog, stderr_logger
 
 ID = "user:id:5 [red]x[/] :smile:"
 
@@ -54,7 +54,7 @@ def test_commands_print_ids_literally(tmp_path: Path) -> None:
 def test_job_demo_and_notification_table_print_ids_literally(
     capsys: pytest.CaptureFixture[str],
 ) -> None:
-    Reporter(1.0, None).log(ID)
+    JobLog(stderr_logger("text"))(ID)
     assert ID in capsys.readouterr().err
     display = Display()
     display.say(ID)

@@ -122,6 +122,6 @@ def test_resolved_secrets_are_masked_in_both_log_formats() -> None:
 def test_spark_masks_the_same_names() -> None:
     from tocsin.stream.spark.session import spark_settings
 
-    values = spark_settings(load_settings(None, [], {}), [])
+    values = spark_settings(load_settings(None, [], {}), [], ())
     assert values["spark.redaction.regex"] == SPARK_REDACTION
     assert SPARK_REDACTION in values["spark.sql.redaction.options.regex"]

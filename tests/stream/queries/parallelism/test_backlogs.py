@@ -9,14 +9,14 @@ import pytest
 from tests.support.stream.worker_records import records
 from tocsin.stream.base.common.offsets import SourceTopics
 from tocsin.stream.commit.task_report import TaskReport, reports_of
-from tocsin.stream.kafka.formats.rows import SCHEMA, Counts
-from tocsin.stream.kafka.formats.spool import SpoolPlan, inline_share
 from tocsin.stream.queries.parallelism import splitter as splitting
 from tocsin.stream.queries.parallelism.idle_advice import IdleAdvice
 from tocsin.stream.queries.parallelism.load import BatchLoad, estimate_shard_reports
 from tocsin.stream.queries.parallelism.piece_size import choose_piece_size
 from tocsin.stream.queries.parallelism.splitter import RangeSplitter
 from tocsin.stream.queries.shard_pass import _run_metered
+from tocsin.stream.tasks.rows import SCHEMA, Counts
+from tocsin.stream.tasks.spool import SpoolPlan, inline_share
 
 HOT = [80_000, *[8_000] * 15]
 
@@ -81,8 +81,9 @@ def clock(monkeypatch):
     return clock
 
 
-def splits_after(splitter, record_bytes=300, heap=2**30, sizes=(30_000,), **changes):
+def splits_after(splitter, record_bytes=300, heap=2**30, sizes=(30_000,), can_shuffle=True, **changes):
     splitter._heap_bytes = lambda: heap
+    splitter.can_shuffle = can_shuffle
     load = load_of(sizes, **changes)
     load.tasks[0].record_bytes = record_bytes
     return splitter._choose(load, 30_000) is not None
@@ -113,6 +114,7 @@ def test_the_cold_first_read_of_an_executor_starts_no_pause(clock):
 def test_only_a_backlog_whose_output_fits_on_a_disk_is_split():
     assert splits_after(RangeSplitter(), event_bytes=2_000)
     assert not splits_after(RangeSplitter(), event_bytes=1_000_000)
+    assert splits_after(RangeSplitter(), event_bytes=1_000_000, can_shuffle=False)  # for the driver to commit
     assert not splits_after(RangeSplitter(), is_backlog=False)
 
 

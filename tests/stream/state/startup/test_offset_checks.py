@@ -84,7 +84,7 @@ class TestEvents:
         under_way = write_batches(tmp_path / "busy", "events", {0: 5, 1: 5}, {0: 9, 1: 5}, done=1)
         words = (
             r"no committed offsets for the group job-events.*from offsets \{0: 5, 1: 5\} to \{0: 9, 1: 5\}, was "
-            r"committed\..*'tocsin listen --from-beginning'.* Alternatively, remove the checkpoint folder .* match all"
+            r"committed\..*'tocsin listen --from-beginning'.* --reset-offsets"
         )
         with pytest.raises(TocsinError, match=words):
             self.check(under_way, {})

@@ -79,7 +79,7 @@ class Group:
 def position_events(group, ends, folder, start="earliest"):
     sources = [fetch_identity(ends, topic) for topic in group.topics.names]
     index = str(folder / "index")
-    known = position_event_query(folder / "events", index, sources, start, ends, group.output, lambda _: None)
+    known = position_event_query(folder / "events", index, sources, start, ends, group.output, print, False, print)
     return group.topics.split(known)
 
 
@@ -188,7 +188,15 @@ def test_a_checkpoint_behind_the_group_is_explained(broker, ends, tmp_path, has_
     with closing(Group(broker, (A,), {A: (END, END)})) as group:
         log, sources = [], [fetch_identity(ends, A)]
         position_event_query(
-            tmp_path / "events", str(tmp_path), sources, "earliest", ends, group.output, log.append, has_standbys
+            tmp_path / "events",
+            str(tmp_path),
+            sources,
+            "earliest",
+            ends,
+            group.output,
+            log.append,
+            has_standbys,
+            log.append,
         )
     assert cause in log[-1]
 

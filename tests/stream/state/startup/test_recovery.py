@@ -276,9 +276,7 @@ class TestTruncatedCheckpoint:
         """It is unknown which offsets the truncated file held, and whether those events were delivered."""
         file = job.checkpoint / "offsets" / "8"
         file.write_bytes(b"")
-        with pytest.raises(
-            TocsinError, match=rf"{file} is truncated, .* no committed offsets .* remove the checkpoint"
-        ):
+        with pytest.raises(TocsinError, match=rf"{file} is truncated, .* no committed offsets .* --reset-offsets"):
             repair_event_checkpoint(job.checkpoint, "events", "job-events", {}, pytest.fail)
         assert file.exists()
 

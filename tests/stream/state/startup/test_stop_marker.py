@@ -16,6 +16,7 @@ from tests.support.waiting import wait_for
 from tocsin.schemas.errors import TocsinError
 from tocsin.stream.base.common.index_location import IndexLocation
 from tocsin.stream.base.config.query_names import state_topic_of
+from tocsin.stream.commit.output import TransactionalOutput
 from tocsin.stream.kafka import clients
 from tocsin.stream.kafka.ranges import read_range
 from tocsin.stream.kafka.topics import ensure_topics
@@ -26,6 +27,7 @@ from tocsin.stream.state.summary import Position
 
 MARKERS = Path(__file__).parents[3] / "data" / "stop-markers"
 
+LOST = "cannot tell which events have been notified. Restore the job's latest checkpoint"
 UNKNOWN = "cannot tell which events have been notified. Start the instance that was active last once with job.standby"
 
 
@@ -70,7 +72,7 @@ class Instances:
                     events.begin_at(to)
                     subscriptions.begin_at({0: 1, 1: 1})
                 if stops_cleanly:
-                    StopMarker(settings, prepared.topics, ends, subscriptions).write(events.committed)
+                    StopMarker(settings, prepared.topics, ends, subscriptions).write(events)
         return begun
 
     def expire_offsets(self, but=None):
@@ -80,9 +82,16 @@ class Instances:
         for deleted in admin.delete_consumer_groups(groups, request_timeout=120).values():
             deleted.result()
         if but is not None:
-            with self.group("events") as group:
-                kept = [TopicPartition(self.settings.topics.events, *one) for one in but.items()]
-                group.commit(offsets=kept, asynchronous=False)
+            self.set_offsets(but)
+
+    def set_offsets(self, offsets):
+        with self.group("events") as group:
+            places = [TopicPartition(self.settings.topics.events, *one) for one in offsets.items()]
+            group.commit(offsets=places, asynchronous=False)
+
+    def use_topics(self, **names):
+        self.settings = replace(self.settings, topics=replace(self.settings.topics, **names))
+        ensure_topics(self.settings)
 
     def group(self, query):
         return closing(Consumer(clients.group_reader(self.settings, f"{self.settings.job.name}-{query}")))
@@ -140,9 +149,42 @@ def test_a_scheduled_run_on_a_new_disk_resumes_at_the_clean_stop_or_refuses(inst
     instances.expire_offsets()
     assert instances.run(**scheduled) == {0: 20, 1: 25}
     instances.expire_offsets()
-    with pytest.raises(TocsinError, match="start the job once without --available-now"):
+    with pytest.raises(TocsinError, match=LOST):
         instances.run(**scheduled)
+
+
+@pytest.mark.parametrize("start", ["earliest", "latest"])
+def test_after_a_crash_a_continuous_job_on_a_new_disk_does_not_guess(instances, start):
+    instances.run(to={0: 20, 1: 25}, standby=False)
+    instances.expire_offsets()
+    with pytest.raises(TocsinError, match=LOST):
+        instances.run(standby=False, start=start)
+    instances.set_offsets({0: 3, 1: 4})
+    assert instances.run(standby=False, start=start) == {0: 3, 1: 4}
+
+
+def test_after_a_crash_a_job_begins_a_new_event_topic_at_its_start(instances):
+    instances.run(to={0: 20, 1: 25}, standby=False)
+    instances.use_topics(events=f"{instances.settings.topics.events}-new")
     assert instances.run(standby=False) == {0: 0, 1: 0}
+
+
+def test_a_job_with_other_subscriptions_is_refused_before_it_fences_the_first(instances):
+    instances.run(to={0: 20, 1: 25}, standby=False)
+    first = instances.settings
+    with closing(TransactionalOutput(first, "events", first.topics.events, 2)) as running:
+        instances.use_topics(subscriptions=f"{first.topics.subscriptions}-other")
+        with pytest.raises(TocsinError, match=f"subscriptions in {first.topics.subscriptions}, but .* job.name"):
+            instances.run(standby=False)
+        running.begin_at({0: 21, 1: 25})
+    with pytest.raises(TocsinError, match=r"give this job a job\.name"):  # as if the first had started meanwhile
+        instances.run(standby=True)
+
+    instances.set_offsets({0: 21, 1: 25})  # as an earlier release or Kafka's tool leaves them
+    assert instances.run(standby=False) == {0: 21, 1: 25}
+    instances.settings = first
+    with pytest.raises(TocsinError, match=f"subscriptions in {first.topics.subscriptions}-other, but"):
+        instances.run(standby=False)
 
 
 def test_a_scheduled_run_needs_the_state_topic(instances, monkeypatch):
@@ -193,12 +235,12 @@ def test_a_partition_without_its_offset_and_a_marker_follows_the_table_of_expire
     with pytest.raises(TocsinError, match=f"{place}, although .* {UNKNOWN}"):
         instances.run(checkpoint=[(0, 0), (20, 25)])
     for checkpoint in ([], [(0,), (20,)]):
-        with pytest.raises(TocsinError, match=f"{place}, although .* once without --available-now"):
+        with pytest.raises(TocsinError, match=f"{place}, although .* {LOST}"):
             instances.run(checkpoint=checkpoint, standby=False, is_scheduled=True)
     assert instances.run(checkpoint=[(0, 0), (20, 25)], standby=False, is_scheduled=True) == {0: 20, 1: 25}
     instances.expire_offsets(but={0: 20})
-    assert instances.run(standby=False, start="latest") == {0: 20, 1: 30}
-    assert any(line.startswith("warning: ") and f"its position {place} is lost" in line for line in instances.log)
+    with pytest.raises(TocsinError, match=f"{place}, although .* {LOST}"):
+        instances.run(standby=False, start="latest")
 
 
 @pytest.mark.parametrize("is_scheduled", [True, pytest.param(False, marks=pytest.mark.exhaustive)])

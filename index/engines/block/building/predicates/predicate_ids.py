@@ -29,7 +29,7 @@ from tocsin.index.engines.block.format.layout import MATCH_ALL, ROW_LIMIT, UNION
 from tocsin.index.engines.block.format.too_large import too_large
 from tocsin.index.primitives.columns.slices import starts_of
 from tocsin.index.primitives.columns.terms import Dictionary
-from tocsin.index.primitives.jit.annotations import Bools, Int32s, Int64s
+from tocsin.index.primitives.jit.annotations import Bools, Float64s, Int32s, Int64s
 
 NO_ROW = -1
 
@@ -38,6 +38,9 @@ LONG_LIST = 64
 
 INLINE_TERMS = 4
 """A rarely used list of up to this many terms is inlined as an OR of its terms, whose masks are usually cached."""
+
+TESTED_TERMS = 32
+"""The same for a list that no clause is posted under. A lazy one would stop the program of every candidate."""
 
 SHARED_USES = 4
 """With at least this many uses, a list becomes an eager predicate and a range gets a cached mask."""
@@ -77,7 +80,25 @@ class PredicateTable(NamedTuple):
         return len(self.lazy)
 
 
-def assign_predicate_ids(graph: Graph, terms: Terms, needles: Needles, ranges: Ranges) -> PredicateTable:
+def find_inline_limits(graph: Graph, start: Int64s, conjunct: Int32s, selectivity: Float64s) -> Int64s:
+    """Return the size up to which each list is inlined (int64 [nodes]), given the conjuncts of each clause.
+
+    The most selective literal of a clause keeps the lower limit. Inlined, it would be a large access set, whose shared
+    posting makes top-k many times slower.
+    """
+    limit = np.where(graph.kind == kinds.IN, TESTED_TERMS, INLINE_TERMS)
+    kind, predicate = graph.kind[conjunct], graph.predicate[conjunct]
+    is_positive = (kind <= kinds.WEIGHTED) & (kind != kinds.NOT)
+    cost = np.where(is_positive, selectivity[predicate], np.inf)
+    sizes = np.diff(start)
+    least = np.minimum.reduceat(cost, start[:-1][sizes > 0]).repeat(sizes[sizes > 0])
+    limit[predicate[is_positive & (cost == least)]] = INLINE_TERMS
+    return limit
+
+
+def assign_predicate_ids(
+    graph: Graph, terms: Terms, needles: Needles, ranges: Ranges, inline_limits: Int64s
+) -> PredicateTable:
     """Number the predicates of a form. One that is nested below the top level of a clause is never inlined."""
     row, bucket = np.full((2, graph.count), NO_ROW, np.int32)
     row[graph.of_kinds(kinds.ALWAYS)] = MATCH_ALL
@@ -90,7 +111,7 @@ def assign_predicate_ids(graph: Graph, terms: Terms, needles: Needles, ranges: R
     sizes = graph.size[lists] - 1
     for single in (lists[sizes == 1], graph.of_kinds(kinds.RECORD)):
         row[single] = terms.ordinal[graph.start[single] + 1] + 1
-    lists = lists[(sizes != 1) & ~(is_rare[lists] & (sizes > 0) & (sizes <= INLINE_TERMS))]
+    lists = lists[(sizes != 1) & ~(is_rare[lists] & (sizes > 0) & (sizes <= inline_limits[lists]))]
     first_in = first_needle + len(needles.group)
     first_range = _number(row, first_in, lists)
     cuts, buckets = _number_ranges(ranges, is_rare & (graph.uses > 0), first_range, row, bucket)

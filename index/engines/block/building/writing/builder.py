@@ -18,6 +18,7 @@ from tocsin.index.engines.block.building.predicates.graph import Graph
 from tocsin.index.engines.block.building.predicates.predicate_ids import (
     PredicateTable,
     assign_predicate_ids,
+    find_inline_limits,
     union_members,
 )
 from tocsin.index.engines.block.building.predicates.range_bounds import Ranges, block_maxima
@@ -46,8 +47,10 @@ def build_parts(form: Form, statistics: EventStatistics | None = None) -> Arrays
     graph = Graph(form, clauses.conjunct)
     names = _names(graph)
     terms, needles, ranges = Terms.of(graph), Needles.of(graph), Ranges.of(graph)
-    rows = assign_predicate_ids(graph, terms, needles, ranges)
-    parts = compile_parts(graph, terms, rows, estimate_selectivity(graph, names, terms, needles, ranges, statistics))
+    selectivity = estimate_selectivity(graph, names, terms, needles, ranges, statistics)
+    inline_limits = find_inline_limits(graph, clauses.start, clauses.conjunct, selectivity)
+    rows = assign_predicate_ids(graph, terms, needles, ranges, inline_limits)
+    parts = compile_parts(graph, terms, rows, selectivity)
     node_scores = NodeScores.of(graph)
     programs, has_weights = compile_clauses(clauses, parts, node_scores)
     scores = compile_scores(graph, rows.row, node_scores, clauses.start, clauses.conjunct, has_weights)

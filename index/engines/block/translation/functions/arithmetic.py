@@ -24,11 +24,14 @@ from tocsin.index.primitives.columns.exact_numbers import ExactNumbers
 from tocsin.index.primitives.jit.annotations import Bools, Float64s, Int, Int32s, Int64s
 from tocsin.index.primitives.jit.kernel import bundle, kernel
 from tocsin.schemas.functions.pairs import MAX_PAIRS
-from tocsin.schemas.semantics.logic.attribute_names import Derivation, fields_prefix, parse_derivation
+from tocsin.schemas.semantics.logic.attribute_names import Derivation, Step, fields_prefix, parse_derivation
 from tocsin.schemas.values import Value
 
 SOURCE, LOAD, CONSTANT = -1, -2, -3
 """The opcodes besides `CODES`. They push the value that is being derived, another attribute's value, or a number."""
+
+NUMERAL = -4
+"""Like `SOURCE`, for ``to_number``: it declines a value that is not a number yet."""
 
 MAX_DEPTH = 16
 
@@ -43,7 +46,9 @@ Instruction = tuple[int, Value]
 
 def compile_formula(derivation: Derivation) -> list[Instruction] | None:
     """Return the program of a derived attribute, or None unless it has only numeric functions of plain attributes."""
-    program = _compile(derivation)
+    program: list[Instruction] | None = _compile(derivation)
+    if program and derivation.steps == (Step("to_number", ()),):  # imported ranges use it, mostly on numbers
+        program = [(NUMERAL, derivation.base)]
     return program if program and not any(name.startswith("\0") for name in inputs_of(program)) else None
 
 
@@ -172,7 +177,7 @@ def run_formula(
             if block.key_offsets[term] == block.key_offsets[term + 1]:  # NaN has no key
                 return np.int64(DECLINED), choices
             if (block.keys[block.key_offsets[term]] != INTEGER) & (block.keys[block.key_offsets[term]] != DOUBLE):
-                return np.int64(DONE), choices
+                return np.int64(DECLINED if opcode == NUMERAL else DONE), choices
             start = block.key_offsets[term]
             is_whole, content = block.keys[start] == INTEGER, read_content(block.keys, start)
         else:

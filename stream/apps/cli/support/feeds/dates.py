@@ -2,12 +2,10 @@
 
 from __future__ import annotations
 
-import io
 import re
 from contextlib import suppress
 from datetime import UTC, datetime, timedelta, timezone, tzinfo
 from email.utils import parsedate
-from html import escape
 from typing import Final
 
 from tocsin.schemas.functions.instants import EPOCH, find_zone, parse_instant
@@ -79,7 +77,7 @@ def parse_feed_date(text: str) -> datetime:
         raise ValueError(_INVALID)
     if found := _EPOCH_TIME.fullmatch(text):
         return EPOCH + timedelta(seconds=int(found[1]))
-    written, text = text, _with_iso_day(text.replace("\u2212", "-"))
+    text = _with_iso_day(text.replace("\u2212", "-"))
     if (found := _CLOCK_AND_ZONE.search(text)) is None:
         if _DOTTED_CLOCK.search(text):  # parsedate would read it, and drop its zone
             raise ValueError(_INVALID)
@@ -89,10 +87,7 @@ def parse_feed_date(text: str) -> datetime:
     zone = _zone(found)
     clock = found["clock"] if found["clock"][1] != ":" else f"0{found['clock']}"
     with suppress(ValueError, OverflowError):
-        try:
-            local = _local_time(text[: found.start()].lstrip() + clock, text[found.end() :])
-        except ValueError:
-            local = _rare_form(written, zone, clock, f"{text[: found.start()]} {text[found.end() :]}")
+        local = _local_time(text[: found.start()].lstrip() + clock, text[found.end() :])
         if found["half"] and local.hour <= 12:
             local = local.replace(hour=local.hour % 12 + 12 * (found["half"].upper() == "P"))
         return local.replace(tzinfo=zone).astimezone(UTC)
@@ -124,23 +119,6 @@ def _local_time(before: str, after: str) -> datetime:
     if (parts := parsedate(f"{before} {after}")) is None:
         raise ValueError(before)
     return datetime(*parts[:5], min(parts[5], 59))
-
-
-def _rare_form(text: str, zone: tzinfo, clock: str, rest: str) -> datetime:
-    """Return feedparser's reading of a date, such as a Greek one, if it has the clock, the day and the year as written.
-
-    feedparser fills in what it cannot read from the present date, and takes an unknown zone for UTC.
-    """
-    import feedparser  # type: ignore[import-untyped]
-
-    document = f"<rss><channel><item><pubDate>{escape(text)}</pubDate></item></channel></rss>"
-    if guess := feedparser.parse(io.BytesIO(document.encode())).entries[0].get("published_parsed"):
-        year, month, day, hour, minute, second = guess[:6]
-        local = datetime(year, month, day, hour, minute, min(second, 59), tzinfo=UTC).astimezone(zone)
-        numbers = [int(digits) for digits in re.findall(r"\d+", rest)]
-        if f"{local:%H:%M:%S}".startswith(clock) and local.day in numbers and local.year in numbers:
-            return local
-    raise ValueError(text)
 
 
 def _zone(found: re.Match[str]) -> tzinfo:

@@ -1,12 +1,12 @@
-"""Decodes a feed as a browser would: by its first bytes, or else by the web's meaning of the label that it declares."""
+"""Decodes a feed by its byte order mark, the stated encoding, or the web's meaning of the label that it declares."""
 
 from __future__ import annotations
 
 import codecs
 import re
-from contextlib import suppress
 from typing import Final
 
+from tocsin.schemas.codecs.other_formats import is_utf8
 from tocsin.schemas.errors import TocsinError
 from tocsin.stream.base.common.text_files import detect_encoding
 
@@ -18,6 +18,8 @@ _LABELS: Final = {"windows-31j": "cp932", "windows-874": "cp874", "iso-8859-8-i"
 """Labels that Python does not know."""
 
 _SUPERSETS: Final = {
+    "ascii": "latin-1",  # see `WINDOWS_1252`
+    "cp1252": "latin-1",
     "shift_jis": "cp932",
     "euc_jp": "euc_jis_2004",
     "gb2312": "gb18030",
@@ -27,39 +29,55 @@ _SUPERSETS: Final = {
     "tis-620": "cp874",
 }
 _NOT_CHARSETS: Final = ("idna", "punycode", "unicode-escape", "raw-unicode-escape", "undefined")
-_INVALID_BYTES: Final = re.compile("[\udc80-\udcff]+")
-_MAX_STRAY_BYTES: Final = 3
-"""A longer run of bytes that are not UTF-8 is a word of another script, whose encoding cannot be guessed."""
-
+_WIDE: Final = ("utf-16", "utf-32")
 _MAX_STRAY_SHARE: Final = 0.01
-"""In other encodings, the share of the characters beyond ASCII that may be invalid."""
+"""The share of the characters beyond ASCII that may be invalid, in addition to one."""
+
+_REMEDY: Final = "name its encoding, such as --encoding cp1252, or convert it to UTF-8"
 
 
-def decode_feed(data: bytes, warnings: dict[str, str]) -> str:
-    """Return the text of a feed. If it is not in its declared encoding, add a warning.
+def decode_feed(data: bytes, stated: str | None, warnings: dict[str, str]) -> str:
+    """Return the text of a feed, and add a warning if it is mislabelled or has stray bytes.
 
     Raises
     ------
     TocsinError
         The encoding is unknown, or too much of the text is invalid in it.
     """
-    if (marked := detect_encoding(data)) != "utf-8":
-        return _decode_utf_8(data[3:], warnings) if marked == "utf-8-sig" else _decode(data, marked, warnings)
-    declaration = _DECLARATION.search(data, 0, 2000)
-    label = declaration[1].decode().lower() if declaration else "utf-8"
-    codec = _find_codec(label)
-    if codec == "utf-8":
-        return _decode_utf_8(data, warnings)
-    with suppress(UnicodeDecodeError):
-        text = data.decode()  # text in another encoding is hardly ever valid UTF-8, unless it is all ASCII
-        if not text.isascii() or codec is None or codec.startswith(("utf-16", "utf-32")):
-            warnings["encoding"] = f"the feed declares the encoding {label!r}, but is UTF-8 and is read as that"
-            return text
-    if codec is None:
-        raise TocsinError(f"the feed declares the unknown encoding {label!r}; convert it to UTF-8, and declare that")
-    if codec.startswith(("utf-16", "utf-32")):
-        return _decode_utf_8(data, warnings)
-    return _decode(data, "latin-1" if codec in ("ascii", "cp1252") else codec, warnings)  # see `WINDOWS_1252`
+    codec = _choose_codec(data, stated, warnings)
+    superset = _SUPERSETS.get(codec, codec)
+    text = data.decode(superset, "replace")
+    if "\ufffd" in text and (invalid := len(text) - len(valid := data.decode(superset, "ignore"))):
+        pairs = zip(text.split("\n"), valid.split("\n"), strict=True)  # the feed may have written a U+FFFD itself
+        line = next(number for number, (replaced, kept) in enumerate(pairs, 1) if replaced != kept)
+        problem = f"bytes that are not valid {codec.removesuffix('-sig').upper()}, first in line {line}"
+        if invalid > 1 + _MAX_STRAY_SHARE * (len(text) - len(text.encode("ascii", "ignore"))):
+            raise TocsinError(f"the feed has {problem}, so nothing was published; {_REMEDY}")
+        warnings["bytes"] = f"the feed has {problem}, which are replaced; to keep them, {_REMEDY}"
+    return text
+
+
+def _choose_codec(data: bytes, stated: str | None, warnings: dict[str, str]) -> str:
+    declaration = _DECLARATION.search(data[:2000].replace(b"\0", b""))
+    label = stated or (declaration[1].decode().lower() if declaration else None)
+    codec = _find_codec(label or "utf-8")
+    found = detect_encoding(data)
+    is_marked = found != "utf-8"
+    if not is_marked and (stated or not _contradicts(data, codec)):
+        if codec is None:
+            raise TocsinError(f"the feed's encoding {label!r} is unknown; {_REMEDY}")
+        return codec
+    family = "-".join(found.split("-")[:2])
+    if label and not (codec or "").startswith(family):
+        warnings["encoding"] = f"the feed is said to be in {label!r}, but is {family.upper()} and is read as that"
+    return found
+
+
+def _contradicts(data: bytes, codec: str | None) -> bool:
+    """Return whether a feed is UTF-8 whatever it declares. Text in another encoding is hardly ever valid UTF-8."""
+    if codec is not None and codec.startswith(_WIDE):
+        return True  # it would have zero bytes
+    return is_utf8(data) and (codec is None or not data.isascii())
 
 
 def _find_codec(label: str) -> str | None:
@@ -68,34 +86,3 @@ def _find_codec(label: str) -> str | None:
         return None if name in _NOT_CHARSETS or not "<".encode(name) else name
     except LookupError:  # also for a codec that is not for text
         return None
-
-
-def _decode(data: bytes, codec: str, warnings: dict[str, str]) -> str:
-    with suppress(UnicodeDecodeError):
-        return data.decode(codec)
-    text = data.decode(_SUPERSETS.get(codec, codec), "replace")
-    if invalid := text.count("\ufffd"):
-        if invalid > 1 + _MAX_STRAY_SHARE * (len(text) - len(text.encode("ascii", "ignore"))):
-            raise _wrong_encoding()
-        line = text.count("\n", 0, text.index("\ufffd")) + 1
-        warnings["encoding"] = f"line {line}: bytes that are not valid {codec.upper()} are replaced, here and later"
-    return text
-
-
-def _decode_utf_8(data: bytes, warnings: dict[str, str]) -> str:
-    def replace(run: re.Match[str]) -> str:
-        if len(run[0]) > _MAX_STRAY_BYTES:
-            raise _wrong_encoding()
-        if "encoding" not in warnings:
-            line = run.string.count("\n", 0, run.start()) + 1
-            warnings["encoding"] = f"line {line}: invalid bytes of UTF-8 are read as Windows-1252, here and later"
-        return run[0].encode(errors="surrogateescape").decode("latin-1")
-
-    return _INVALID_BYTES.sub(replace, data.decode(errors="surrogateescape"))
-
-
-def _wrong_encoding() -> TocsinError:
-    return TocsinError(
-        "the feed is not in the encoding that it declares (UTF-8 if it declares none), so nothing was published; "
-        "convert it to UTF-8, or correct the encoding in its XML declaration"
-    )

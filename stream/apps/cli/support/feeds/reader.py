@@ -3,10 +3,8 @@
 from __future__ import annotations
 
 import re
-from importlib.util import find_spec
 from typing import Any
 
-from tocsin.schemas.errors import TocsinError
 from tocsin.stream.apps.cli.support.feeds.encoding import decode_feed
 from tocsin.stream.apps.cli.support.feeds.items import find_events
 from tocsin.stream.apps.cli.support.feeds.repair import repair_xml
@@ -21,18 +19,16 @@ def starts_feed(line: bytes) -> bool:
     return _FEED_START.match(line[:1000].replace(b"\0", b"")) is not None
 
 
-def read_feed(data: bytes) -> list[dict[str, Any]]:
+def read_feed(data: bytes, encoding: str | None) -> list[dict[str, Any]]:
     """Return one event for each item of a feed, in document order, and print one warning for each kind of fault.
 
     Raises
     ------
     TocsinError
-        feedparser is not installed, or the document is not a feed, is cut off or cannot be repaired.
+        The document is not a feed, is cut off or cannot be repaired.
     """
-    if find_spec("feedparser") is None:
-        raise TocsinError("reading a feed needs the package feedparser; install Tocsin with the extra 'feeds'")
     warnings: dict[str, str] = {}
-    root = parse_tree(repair_xml(decode_feed(data, warnings), warnings), warnings)
+    root = parse_tree(repair_xml(decode_feed(data, encoding, warnings), warnings), warnings)
     events = find_events(root, warnings)
     for message in warnings.values():
         print_warning(message)

@@ -5,7 +5,6 @@ from __future__ import annotations
 import base64
 import re
 from collections.abc import Iterator
-from contextlib import suppress
 from html import escape
 from typing import Final
 from xml.etree.ElementTree import Element
@@ -19,20 +18,12 @@ _USUAL_TAGS: Final = INLINE_TAGS | {
 }
 _TAG_NAME: Final = re.compile(r"</?([a-zA-Z]\w*+)")
 _SIGN_OF_HTML: Final = re.compile(r"</\w++>|&#?\w++;|<br\s*+/?>")
-_LETTER_AND_SIGN: Final = re.compile("[Ç-ÿ][\xa0«®»]+")
-"""Ordinary text whose bytes in Latin-1 may also be UTF-8, such as ``ß`` before a no-break space."""
-
 _BASE64: Final = re.compile(r"\s*+(?>(?>[A-Za-z0-9+/]{4})++\s++)*+[A-Za-z0-9+/=]*+\s*+")
 
 
 def plain_text(text: str) -> str:
-    """Collapse white space, and undo the two usual accidents of encoding: UTF-8 or Windows-1252 taken for Latin-1."""
-    if not text.isascii():
-        if not _LETTER_AND_SIGN.sub("", text).isascii():
-            with suppress(UnicodeError):
-                text = text.encode("latin-1").decode()
-        text = text.translate(WINDOWS_1252)
-    return " ".join(text.split())
+    """Collapse white space, and read the control characters of Latin-1 as Windows-1252, as browsers do."""
+    return " ".join((text if text.isascii() else text.translate(WINDOWS_1252)).split())
 
 
 def raw_text(element: Element) -> str:

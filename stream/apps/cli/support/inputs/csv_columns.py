@@ -9,6 +9,7 @@ from collections.abc import Callable, Collection
 from decimal import Decimal
 from typing import Final, Literal
 
+from tocsin.schemas.codecs.flatten import finite_value
 from tocsin.schemas.codecs.scalars import exact_integer
 from tocsin.schemas.functions.versions import is_version_name
 from tocsin.schemas.values import Value
@@ -30,6 +31,7 @@ _NUMBERS: Final[dict[DecimalSign, re.Pattern[str]]] = {
 _CODE = re.compile(r"0[0-9]+|\+[0-9]{7,}|[0-9]{20,}")
 """Digits that a number would not preserve: leading zeros, telephone numbers and long identifiers."""
 
+_INFINITY = re.compile(r"[-+]?inf(?:inity)?", re.IGNORECASE | re.ASCII)
 _CODE_WITH_E = re.compile(r"[0-9]{2,}[eE][0-9]+|[0-9][eE][0-9]{3}")
 _VERSION_WITH_ZERO = re.compile(r"([0-9]+)\.[1-9][0-9]?0")
 
@@ -110,6 +112,8 @@ class Column:
         Receives a message about the first cell, and the first null marker, that may not be read as their author meant.
     has_events
         Whether the rows are events, for which commands have the option ``--text-column``.
+    separator
+        The character between cells. Semicolons suggest a language that groups thousands with points.
     """
 
     def __init__(
@@ -119,7 +123,9 @@ class Column:
         decimal: DecimalSign | None,
         warn: Callable[[str], None],
         has_events: bool = True,
+        separator: str = ",",
     ) -> None:
+        self._may_group_with_points = separator == ";"
         self.name = name
         self._decimal = decimal
         self._has_events = has_events
@@ -130,8 +136,11 @@ class Column:
         self._infer(cells or ())
 
     def _infer(self, cells: Collection[str]) -> None:
-        self.is_numeric = _is_numeric(cells)
-        self._codes = _find_codes(self.name, set(cells)) if self.is_numeric and self._has_events else set()
+        distinct = set(cells) - _MARKERS
+        has_versions = is_version_name(self.name) and any(map(_VERSION_WITH_ZERO.fullmatch, distinct))
+        self.is_numeric = _is_numeric(cells) and not has_versions
+        self._widths = set(map(len, distinct))
+        self._majors = {cell[:-2] for cell in distinct if cell[-2:-1] == "."}
         self._is_boolean = _mostly(cells, lambda cell: cell.lower() in _BOOLEANS)
         self._is_typed = self.is_numeric or self._is_boolean or _mostly(cells, _is_date)
         if not self.is_numeric and not _mostly(cells, lambda c: bool(_LOCAL_DATE.match(c) or _QUANTITY.fullmatch(c))):
@@ -149,10 +158,9 @@ class Column:
         if self._is_boolean and cell.lower() in _BOOLEANS:
             return _BOOLEANS[cell.lower()]
         if self.is_numeric and (number := self._number(cell)) is not None:
-            if cell in self._codes and self._warn is not None:
-                problem = f"line {line}: {cell!r:.40} in the column {self.name!r:.60} is read as the number {number}"
-                self._warn(self.add_code_advice(problem))
-                self._codes.clear()
+            if self._has_events and self._may_be_code(cell):
+                problem = f"{cell!r:.40} in the column {self.name!r:.60} may be a code or the number {number}"
+                raise AmbiguousCell(self._add_text_advice(f"{problem}; write it as that number"))
             return number
         is_marker = cell in _MARKERS or (is_null_marker(cell) and cell.lower() not in _WORDS)
         if is_marker and self._warn_of_marker is not None:
@@ -169,18 +177,38 @@ class Column:
             return message
         return f"{message}; if the column has codes or versions, pass --text-column {shlex.quote(self.name):.80}"
 
+    def is_word(self, cell: str) -> bool:
+        """Return whether a cell is text in a column of numbers."""
+        return self.is_numeric and is_name(cell) and not _INFINITY.fullmatch(cell)
+
+    def _may_be_code(self, cell: str) -> bool:
+        """Return whether a number would change a likely code: 4512E3 in a column of one width, or 3.10 beside 3.9."""
+        if version := _VERSION_WITH_ZERO.fullmatch(cell):
+            return version[1] in self._majors or is_version_name(self.name)
+        return self._widths == {len(cell)} and _CODE_WITH_E.fullmatch(cell) is not None
+
+    def _add_text_advice(self, message: str) -> str:
+        if not self._has_events:
+            return message
+        return f"{message}, or pass --text-column {shlex.quote(self.name):.80}, whose numbers to_number can read"
+
     def _stays_text(self, cell: str, line: int, advice: str) -> str:
         return f"line {line}: {cell!r:.40} in the column {self.name!r:.60} stays text; {advice}"
 
     def _number(self, cell: str) -> int | float | None:
         sign = self._decimal or "."
         if _CODE.fullmatch(cell) or not _NUMBERS[sign].fullmatch(cell):
-            return None
+            return finite_value(float(cell)) if _INFINITY.fullmatch(cell) else None
         if self._decimal is None and "," in cell and _NUMBERS[","].fullmatch(cell):
             raise AmbiguousCell(
                 f"the comma of {cell!r:.40} in the column {self.name!r:.60} may be a decimal or a thousands separator; "
                 "write numbers with a decimal point and no thousands separators"
             )
+        if self._decimal is None and self._may_group_with_points and "." in cell and _NUMBERS[","].fullmatch(cell):
+            problem = (
+                f"the point of {cell!r:.40} in the column {self.name!r:.60} may be a decimal or a thousands separator"
+            )
+            raise AmbiguousCell(self._add_text_advice(f"{problem}; omit it or add a fourth decimal"))
         plain = re.sub(rf"[^-+0-9eE{sign}]", "", cell.replace("\u2212", "-")).replace(",", ".")
         if not math.isfinite(number := float(plain)):
             return None
@@ -198,14 +226,6 @@ class Column:
         return self.add_code_advice("to compare numbers, write them as in -1234.5, without a unit")
 
 
-def _find_codes(name: str, cells: set[str]) -> set[str]:
-    """Return the likely codes that a number would change: 4512E3 in a column of one width, or 3.10 beside 3.9."""
-    codes = set(filter(_CODE_WITH_E.fullmatch, cells)) if len(set(map(len, cells - _MARKERS))) == 1 else set()
-    majors = {cell[:-2] for cell in cells if cell[-2:-1] == "."}
-    versions = filter(None, map(_VERSION_WITH_ZERO.fullmatch, cells))
-    return codes | {found[0] for found in versions if found[1] in majors or is_version_name(name)}
-
-
 def _is_date(cell: str) -> bool:
     return bool(_ISO_DATE.match(cell) or _LOCAL_DATE.match(cell))
 
@@ -215,7 +235,8 @@ def _is_number(cell: str) -> bool:
 
 
 def _is_numeric(cells: Collection[str]) -> bool:
-    return _mostly(cells, _is_number) and not any(map(_CODE.fullmatch, cells))
+    finite = [cell for cell in cells if not _INFINITY.fullmatch(cell)]  # alone, INF is likelier a log level
+    return _mostly(finite, _is_number) and not any(map(_CODE.fullmatch, cells))
 
 
 def _mostly(cells: Collection[str], test: Callable[[str], bool]) -> bool:

@@ -25,6 +25,14 @@ _MAX_NOTE_CELLS: Final = 2
 _CLEAR_DATA_SCORE: Final = -4
 """Up to this score, a row is data. Above 0 it is the header, and in between the header is in doubt."""
 
+_TITLE_SCORE: Final = 1
+"""The score of a row whose rival is a title by its shape alone. It is the least that makes a header."""
+
+# In a score, a cell that is written unlike the data below it weighs 1.
+_ANY_HEADING_WEIGHT: Final = 1
+_LAYOUT_WEIGHT: Final = 2
+_REPEATED_VALUE_WEIGHT: Final = 3
+
 _RIVAL_ROWS: Final = 20
 """So many rows below the header are searched for one that the user may have meant."""
 
@@ -272,16 +280,16 @@ class _HeaderSearch:
         spans_table = 2 * fitting >= len(data) if data else len(named) > 1
         spans_table |= len(between) > _MAX_TITLE_ROWS and not _count_headings(row, data)
         if not spans_table and 2 * len(named) <= len(_filled_columns(row)):
-            return 1
+            return _TITLE_SCORE
         if not _has_names(row):  # below a single cell, a label with a value continues the title
-            return 1 if len(named) == 1 and is_name(row.cells[0]) else _CLEAR_DATA_SCORE
+            return _TITLE_SCORE if len(named) == 1 and is_name(row.cells[0]) else _CLEAR_DATA_SCORE
         headings = _count_headings(row, data)
         score = headings - _count_headings(rival, data)
-        score += 2 * sum((row.line in self._after_gap, not spans_table, not _has_names(rival)))
+        score += _LAYOUT_WEIGHT * sum((row.line in self._after_gap, not spans_table, not _has_names(rival)))
         if headings:
-            score += 1
+            score += _ANY_HEADING_WEIGHT
         if any(_cell(row, i) == _cell(one, i) != "" for one in (data if headings else others) for i in named):
-            score -= 3  # values repeat in a column, but its name does not
+            score -= _REPEATED_VALUE_WEIGHT  # values repeat in a column, but its name does not
         if spans_table or len(named) > 2:  # the details of an export are pairs of a label and a value
             shapes = {_shape(one, named) for one in (data if headings else [row, *data])}
             score -= sum(_shape(one, named) in shapes for one in between)

@@ -11,11 +11,11 @@ from typing import Final
 import msgspec
 
 from tocsin.schemas.errors import TocsinError
+from tocsin.schemas.functions.versions import is_version_name
 from tocsin.stream.apps.cli.support.inputs.csv_columns import (
     AmbiguousCell,
     Column,
     decimal_sign,
-    is_name,
     is_null_marker,
 )
 from tocsin.stream.apps.cli.support.inputs.csv_layout import Header, Row, find_header, read_rows, stated_header
@@ -63,7 +63,7 @@ def csv_records(
     checked
         The lines whose encoding is checked before the first record, unless they are above the header.
     is_typed
-        If the rows are not events, tells the only columns whose types are inferred.
+        If the rows are not events, tells the only columns whose types are inferred. Empty cells are then kept.
     key
         A column that the header is known to have, in lower case.
     """
@@ -88,7 +88,7 @@ def csv_records(
     columns = _columns(header, known, separator, text_columns, is_typed is None)
     for row in chain(known, rows):
         if any(row.cells) and row.cells[: len(columns)] != header.cells:  # concatenated files repeat the header
-            yield _record(row, columns, stated)
+            yield _record(row, columns, stated, keeps_empty=is_typed is not None)
     if total is not None:
         yield Record(f"line {total.line}", b"", "the last row looks like a total, not an event; remove it")
 
@@ -147,15 +147,16 @@ def _columns(
     table = [row.cells for row in rows if row.fits(len(header.names))]
     samples = [[cells[i] for cells in table if cells[i] not in ("", name)] for i, name in enumerate(header.cells)]
     signs = [decimal_sign(cells, separator) for cells in samples]
-    usual = set(signs) - {None}
+    named = zip(header.names, signs, strict=True)  # the point of a code or a version is no decimal sign
+    usual = {sign for name, sign in named if sign and name not in text_columns and not is_version_name(name)}
     fallback = usual.pop() if len(usual) == 1 else None
     return [
-        Column(name, None if name in text_columns else cells, sign or fallback, print_warning, has_events)
+        Column(name, None if name in text_columns else cells, sign or fallback, print_warning, has_events, separator)
         for name, cells, sign in zip(header.names, samples, signs, strict=True)
     ]
 
 
-def _record(row: Row, columns: Sequence[Column], stated: StatedFormat) -> Record:
+def _record(row: Row, columns: Sequence[Column], stated: StatedFormat, keeps_empty: bool) -> Record:
     place = f"line {row.line}"
     if not row.fits(len(columns)):
         counts = f"the row has {format_count(len(row.cells), 'cell')}, but the header has {len(columns)}"
@@ -163,7 +164,7 @@ def _record(row: Row, columns: Sequence[Column], stated: StatedFormat) -> Record
     if _UNDECODED.search("".join(row.cells)):
         return Record(place, b"", _misencoded("the row", stated))
     filled = [(column, cell) for column, cell in zip(columns, row.cells, strict=False) if cell]
-    is_text = all(column.is_numeric and is_name(cell) for column, cell in filled)
+    is_text = all(column.is_word(cell) for column, cell in filled)
     if is_text and not all(is_null_marker(cell) for _, cell in filled):
         advice = filled[0][0].add_code_advice("remove it")
         return Record(place, b"", f"the row has only text in columns of numbers, such as units; {advice}")
@@ -171,4 +172,5 @@ def _record(row: Row, columns: Sequence[Column], stated: StatedFormat) -> Record
         values = [(column.name, column.convert(cell, row.line)) for column, cell in filled]
     except AmbiguousCell as error:
         return Record(place, b"", str(error))
-    return Record(place, msgspec.json.encode({name: value for name, value in values if value is not None}))
+    empty = {column.name: "" for column in columns} if keeps_empty else {}
+    return Record(place, msgspec.json.encode(empty | {name: value for name, value in values if value is not None}))

@@ -9,6 +9,7 @@ from typing import Any
 import msgspec
 
 from tocsin.index.api.subscription_records import LABEL_PREFIX, NUMBER_FIELDS, read_fields
+from tocsin.schemas.errors import ValidationError
 from tocsin.stream.apps.cli.support.inputs.csv_records import csv_records
 from tocsin.stream.apps.cli.support.inputs.source import Line, Record
 from tocsin.stream.apps.cli.support.options import StatedFormat, print_warning
@@ -48,7 +49,10 @@ def _to_subscription(record: Record, warned: set[str]) -> Record:
                 f"{record.place}: {cell!r:.40} in the column {name!r:.60} stays text; if it stands for an integer, "
                 "export the column as digits only"
             )
-    return Record(record.place, msgspec.json.encode(read_fields(row)))
+    try:
+        return Record(record.place, msgspec.json.encode(read_fields(row)))
+    except ValidationError as error:
+        return Record(record.place, b"", error.message)
 
 
 def _is_number_field(column: str) -> bool:

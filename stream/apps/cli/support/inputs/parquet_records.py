@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import sys
 import tempfile
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Container, Iterator, Mapping, Sequence
 from contextlib import ExitStack
 from typing import Any
 
@@ -16,7 +16,10 @@ import pyarrow.parquet as pq
 from tocsin.index.api.arrow_values import arrow_rows
 from tocsin.index.api.column_types import parquet_suspects
 from tocsin.index.api.invalid_text import InvalidText, describe_invalid_name
+from tocsin.index.api.narrowing import ReadFields, narrow_batch
+from tocsin.index.api.python_values import normalise
 from tocsin.index.api.suspect_columns import Readers, describe_misread
+from tocsin.index.events.projection import Projection
 from tocsin.schemas.errors import TocsinError
 from tocsin.stream.apps.cli.support.inputs.source import Record, Source, oversized
 from tocsin.stream.apps.cli.support.options import print_warning
@@ -44,8 +47,28 @@ def _to_text(value: object) -> str | msgspec.Raw:
 _encode = msgspec.json.Encoder(decimal_format="number", enc_hook=_to_text).encode
 
 
-def parquet_records(source: Source, limit: int = sys.maxsize, readers: Readers = None) -> Iterator[Record]:
-    """Yield a record for each row, and warn of the columns that the ``readers`` misread.
+Part = tuple[Sequence[int], pa.RecordBatch]
+"""The numbers of some rows, from 1, and those rows."""
+
+
+def narrow_after(last: int, read: Projection) -> Callable[[Part], Part]:
+    """Return a function that leaves only what is ``read`` in the batches after the row ``last``."""
+    fields = ReadFields(read)
+    return lambda part: (part[0], narrow_batch(part[1], fields)) if part[0][0] > last else part
+
+
+def only_rows(wanted: Container[int], part: Part) -> Part:
+    """Return the rows with the ``wanted`` numbers. Arrow's ``take`` does not support every type."""
+    numbers, batch = part
+    kept = [number for number in numbers if number in wanted]
+    slices = [batch.slice(number - numbers[0], 1) for number in kept]
+    return kept, pa.Table.from_batches(slices).combine_chunks().to_batches()[0] if kept else batch.select([])[:0]
+
+
+def parquet_records(
+    source: Source, limit: int = sys.maxsize, readers: Readers = None, choose: Callable[[Part], Part] | None = None
+) -> Iterator[Record]:
+    """Yield a record for each row, or for what ``choose`` leaves, and warn of the columns that the ``readers`` misread.
 
     A pipe is copied to a temporary file first, because Parquet is read from its end.
     """
@@ -54,33 +77,56 @@ def parquet_records(source: Source, limit: int = sys.maxsize, readers: Readers =
         if not source.is_seekable:
             file = stack.enter_context(tempfile.TemporaryFile())
             file.writelines(source.chunks())
-        size, number = file.seek(0, 2), 0
+        size = file.seek(0, 2)
         try:
             table = pq.ParquetFile(file, coerce_int96_timestamp_unit="us")
             for message in describe_misread(parquet_suspects(table), readers):
                 print_warning(f"in {source.name}, {message}")
             total = table.metadata.num_rows
-            for row in _rows(file, table, source.name, limit):
-                number += 1
-                source.position = size * number // total
-                yield Record(f"row {number}", _encode(row))
+            parts = _parts(file, table, source.name, limit)
+            for numbers, batch in parts if choose is None else map(choose, parts):
+                for number, row in zip(numbers, arrow_rows(batch), strict=True):
+                    source.position = size * number // total
+                    yield Record(f"row {number}", _encode(normalise(row)))
         except UnicodeDecodeError as error:
             raise TocsinError(f"cannot read {source.name} as Parquet: {describe_invalid_name(error)}") from None
         except (pa.ArrowException, OSError, OverflowError, ValueError) as error:
             raise TocsinError(f"cannot read {source.name} as Parquet: {error}; export the file again") from None
 
 
-def _rows(file: Any, table: pq.ParquetFile, name: str, limit: int) -> Iterator[dict[str, Any]]:
-    """Yield each row, and raise `TocsinError` before a row group that must have a row far above the limit."""
+def _parts(file: Any, table: pq.ParquetFile, name: str, limit: int) -> Iterator[Part]:
+    """Yield the rows, and raise `TocsinError` before a row group that must have a row far above the limit."""
     first = 1
+    zoned = _zoned_schema(table)
     for number in range(table.num_row_groups):
         group = table.metadata.row_group(number)
         if group.total_byte_size > group.num_rows * EXPANSION * limit + GROUP_BYTES:
             problem = oversized(f"one of the rows {first} to {first + group.num_rows - 1} of {name}", limit)
             raise TocsinError(f"{problem}, so their row group and the rest were not read; remove that row")
-        for batch in table.iter_batches(_batch_rows(file, table, number), [number], use_threads=False):
-            yield from arrow_rows(batch)
-        first += group.num_rows
+        for batch in filter(len, table.iter_batches(_batch_rows(file, table, number), [number], use_threads=False)):
+            yield range(first, first + len(batch)), batch if zoned is None else batch.cast(zoned)
+            first += len(batch)
+
+
+def _with_utc(field: pa.Field) -> pa.Field:
+    """Give UTC to a field's timestamps without a zone, at any depth."""
+    kind = field.type
+    if pa.types.is_timestamp(kind):
+        return field.with_type(pa.timestamp(kind.unit, kind.tz or "UTC"))
+    if pa.types.is_struct(kind):
+        return field.with_type(pa.struct(map(_with_utc, kind)))
+    if pa.types.is_map(kind):
+        return field.with_type(pa.map_(kind.key_field, _with_utc(kind.item_field)))
+    return field.with_type(pa.list_(_with_utc(kind.value_field))) if pa.types.is_list(kind) else field
+
+
+def _zoned_schema(table: pq.ParquetFile) -> pa.Schema | None:
+    """Return the schema with UTC for INT96, in which Spark and Hive store instants, or None if the file has none."""
+    paths = [f"{column.path}." for column in table.schema if column.physical_type == "INT96"]
+    fields = (
+        _with_utc(one) if any(path.startswith(f"{one.name}.") for path in paths) else one for one in table.schema_arrow
+    )
+    return pa.schema(fields) if paths else None
 
 
 def _batch_rows(file: Any, table: pq.ParquetFile, number: int) -> int:

@@ -5,12 +5,12 @@ from __future__ import annotations
 import codecs
 import io
 import os
-import select
 import stat
 import sys
 import zlib
 from collections.abc import Iterator
 from itertools import chain, repeat
+from multiprocessing import connection
 from pathlib import PurePath
 from typing import BinaryIO, Final, NamedTuple
 
@@ -137,7 +137,7 @@ class Source:
         read = getattr(self.file, "read1", self.file.read)
         try:
             while True:
-                while self.is_pipe and not _wait_for_input(self.file):
+                while self.is_pipe and not connection.wait([self.file.fileno()], IDLE_SECONDS):
                     yield b""
                 if not (chunk := read(CHUNK_BYTES)):
                     return
@@ -195,15 +195,6 @@ def _is_pipe(file: BinaryIO) -> bool:
         return not stat.S_ISREG(os.fstat(file.fileno()).st_mode)
     except io.UnsupportedOperation:  # a file in memory
         return False
-
-
-def _wait_for_input(pipe: BinaryIO) -> bool:
-    """Return whether data or the end of the pipe arrives within `IDLE_SECONDS`."""
-    if not hasattr(select, "poll"):
-        return bool(select.select([pipe], [], [], IDLE_SECONDS)[0])
-    poll = select.poll()  # select.select rejects descriptors above 1,023
-    poll.register(pipe, select.POLLIN)
-    return bool(poll.poll(1000 * IDLE_SECONDS))
 
 
 def _split_head(chunks: Iterator[bytes]) -> tuple[bytes, Iterator[bytes]]:

@@ -6,7 +6,7 @@ import sqlite3
 from contextlib import closing
 
 from tocsin.stream.apps.client.lookup.label_index import LabelIndex
-from tocsin.stream.kafka.formats.entries import Entry
+from tocsin.stream.records.entries import Entry
 
 
 def test_the_first_candidate_is_that_of_a_scan_under_changes():

@@ -6,7 +6,7 @@ import tocsin
 from tocsin.stream.apps.client.replaying.replay import REPLAY_HEADER
 from tocsin.stream.apps.client.results import GONE, SUPERSEDED
 from tocsin.stream.apps.client.writing.transaction import Transactions
-from tocsin.stream.kafka.formats.record_headers import ORIGINAL_TIME_HEADER
+from tocsin.stream.records.record_headers import ORIGINAL_TIME_HEADER
 
 LONG = "a = 1 and b = 2 and c = 3"
 

@@ -1,4 +1,4 @@
-"""Events without a key reach the job's merge by time in the order in which one call has sent them."""
+"""Events without a key reach the job's merge by time in the order in which one client has sent them."""
 
 import heapq
 import json
@@ -9,16 +9,18 @@ import pytest
 from msgspec.structs import replace
 
 import tocsin
+from tests.e2e.harness import set_topic_config
 from tests.support.stream.console import in_process
 from tests.support.stream.mock_cluster import mock_cluster
-from tocsin.stream.apps.client.writing import event_sender
+from tocsin.stream.apps.client import rotation
+from tocsin.stream.apps.client.writing.event_sender import EventSender
 from tocsin.stream.kafka.partitioners import partition_of
 
 
 @pytest.fixture(autouse=True)
 def short_stays(monkeypatch):
-    monkeypatch.setattr(event_sender, "STAY_SECONDS", 0.002)
-    monkeypatch.setattr(event_sender, "STAY_ROUND_TRIPS", 0)
+    monkeypatch.setattr(rotation, "STAY_SECONDS", 0.002)
+    monkeypatch.setattr(rotation, "STAY_ROUND_TRIPS", 0)
 
 
 def partitions(job):
@@ -57,6 +59,36 @@ def test_events_stay_in_one_partition_from_the_first_stated_time_on(job, client)
     times = [datetime(2026, 5, 1, tzinfo=UTC), None] * 1000
     client.publish_many(slowly(2000), timestamps=times, keys=[None, None, "", ""] * 500)
     assert sorted([n for _, n in own] for own in partitions(job)) == [[], list(range(2000))]
+
+
+def test_many_calls_rotate_and_merge_in_order_with_one_request_for_metadata(job, client, monkeypatch):
+    listings, list_partitions = [], EventSender._available_partitions
+    monkeypatch.setattr(rotation, "LISTING_SECONDS", 3600)
+    monkeypatch.setattr(EventSender, "_available_partitions", lambda self: listings.append(1) or list_partitions(self))
+    for n in range(0, 150, 3):
+        client.publish({"n": n})
+        client.publish_many([{"n": n + 1}, {"n": n + 2}])
+    found = partitions(job)
+    assert (all(found), len(listings)) == (True, 1)
+    assert_merges_in_order(found, 150)
+
+
+def test_stated_times_keep_one_partition_while_other_calls_rotate(client):
+    stated, others = set(), set()
+    for _ in range(6):
+        stated.add(client.publish({}, timestamp=datetime(2026, 5, 1, tzinfo=UTC)).partition)
+        others.add(client.publish({}).partition)
+        time.sleep(0.003)
+    assert (len(stated), others) == (1, {0, 1})
+
+
+def test_a_partition_that_has_refused_an_event_is_left(job, client, monkeypatch):
+    monkeypatch.setattr(rotation, "STAY_SECONDS", 3600)
+    set_topic_config(job.bootstrap, job.topics.events, "message.timestamp.before.max.ms", "3600000")
+    first = client.publish({}, timestamp=datetime.now(UTC)).partition
+    with pytest.raises(tocsin.TocsinError, match="timestamp"):
+        client.publish({}, timestamp=datetime(2001, 1, 1, tzinfo=UTC))
+    assert [client.publish({}, timestamp=time).partition for time in (None, datetime.now(UTC))] == [1 - first] * 2
 
 
 def test_events_with_a_key_keep_its_partition(job, client):

@@ -6,6 +6,7 @@ from concurrent.futures import ThreadPoolExecutor, wait
 import pytest
 
 import tocsin
+from tocsin.stream.apps.client.lookup import compaction
 from tocsin.stream.apps.client.writing import replacement, turns
 from tocsin.stream.apps.client.writing.transaction import Transactions, Write
 from tocsin.stream.kafka.partitioners import partition_of
@@ -81,6 +82,37 @@ def test_an_id_is_written_again_if_compaction_has_hidden_its_removal(job, client
     job.await_commit_markers()
     job.rebuild()
     assert job.filters() == {"x": "a = 1"}
+
+
+def test_a_prefix_is_replaced_without_the_indexed_records_of_others(job, client, monkeypatch):
+    job.write("own/first", "a = 1", 0)
+    for number in range(60):
+        job.write(f"other/{number}", "a = 1", number % 2)
+    for id_, partition in (("own/compacted", 0), ("own/last", 0), ("own/apart", 1), ("own/gone", 1)):
+        job.write(id_, "a = 1", partition)
+    job.write("own/rejected", "a = 1 and b = 2", 1)
+    job.start(**{"limits.leaves": 1})
+    job.catch_up()
+    job.stop()
+    job.write("own/compacted", None, 0)
+    job.compact()
+    job.write("own/unread", "a = 1")
+    owners = set()
+
+    def read_topic(connection, topic, end, start, read=replacement.read_topic):
+        for records in read(connection, topic, end, start):  # a batch can go past the end
+            owners.update(one.key().partition(b"/")[0] for one in records if one.offset() < end.get(one.partition(), 0))
+            yield records
+
+    for module in (replacement, compaction):
+        monkeypatch.setattr(module, "read_topic", read_topic)
+    monkeypatch.setattr(compaction, "MAX_GAP", 5)
+    new = {f"own/{name}": "a = 1" for name in ("first", "compacted", "last", "apart")}
+    assert client.replace(new, prefix="own/") == tocsin.Replacement(0, 1, 2, 3)
+    assert owners & {b"own", b"other"} == {b"own"}
+    job.await_commit_markers()
+    job.rebuild()  # with the default limit, which would accept the rejected record
+    assert {id_ for id_ in job.filters() if id_.startswith("own/")} == new.keys()
 
 
 def test_a_seeded_id_is_written_again_because_its_latest_record_may_have_been_rejected(job, client):
@@ -218,3 +250,12 @@ def test_an_id_outside_the_prefix_and_a_prefix_without_a_separator_are_rejected_
     with pytest.raises(tocsin.ValidationError) as caught:
         tocsin.Client("127.0.0.1:1").replace({id_: "a = 1"}, prefix=prefix)
     assert caught.value.code == "key.prefix"
+
+
+@pytest.mark.filterwarnings("ignore::tocsin.AmbiguousQueryWarning")
+def test_a_proven_mistake_is_written_only_if_the_topic_has_that_record(job, client):
+    job.write("old", "zip = 01067")  # no job has read it, so it counts as changed
+    assert client.replace({"old": "zip = 01067"}, wait=False).changed == 1
+    for records in ({"old": "zip = 01068"}, {"old": "zip = 01067", "copy": "zip = 01067"}):
+        with pytest.raises(tocsin.ValidationError, match="leading zero"):
+            client.replace(records, wait=False)

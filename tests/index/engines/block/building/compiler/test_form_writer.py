@@ -12,6 +12,7 @@ from tests.support.leaf_examples import FUNCTION_EXAMPLES, PREDICATE_EXAMPLES
 from tocsin.index.contract.form import COMPILER_VERSION
 from tocsin.index.engines.block.building.compiler.form_writer import compile_form
 from tocsin.index.engines.block.engine import BlockEngine
+from tocsin.schemas import expression as nodes
 from tocsin.schemas.codecs.json_codec import decode_subscription
 from tocsin.schemas.expression import Or, Range
 from tocsin.schemas.records import Event, Subscription
@@ -22,8 +23,23 @@ DIGESTS = {
     3: "f3815a2401ce288c",
     4: "2bbd7182b0ff6e15",
     5: "2bbd7182b0ff6e15",
+    6: "2bbd7182b0ff6e15",
 }
 """The digest of the examples' form under each version. Add a line for a new version; edit one only to add examples."""
+
+PREDICATES = (
+    *("In", "NotIn", "Range", "Exists", "NotExists", "ContainsAll", "Within", "EqualsSet", "Matches"),
+    *("StartsWith", "EndsWith", "StartsWithAny", "EndsWithAny", "Contains", "Glob", "Version", "Cidr"),
+    *("Keywords", "Element", "AtLeast", "ExplicitNull", "IsObject", "Compare", "Distinct", "Near"),
+    *("GeoDistance", "GeoBox"),
+)
+FUNCTIONS = (
+    *("mod", "add", "subtract", "multiply", "divide", "abs", "round", "floor", "ceil", "lower", "upper"),
+    *("substring", "length", "unaccent", "words", "year", "month", "day", "weekday", "week", "hour", "minute"),
+    *("second", "time_of_day", "to_time", "period_start", "age", "from_epoch_seconds", "from_epoch_millis"),
+    *("to_number", "count", "fields"),
+)
+"""The examples in the digest. A new predicate or function changes no stored form, so it need not be listed."""
 
 RECORDS = [
     {"filter": "a in (1 ^2, 'x' ^0.5, true) and (b > 1.5 or not (c exists and d <= 'm'))", "priority": 0.25},
@@ -39,7 +55,8 @@ RECORDS = [
 
 def test_a_change_of_the_compiled_form_comes_with_a_new_version():
     """If this fails, increment COMPILER_VERSION, or merges would go on concatenating what the old compiler made."""
-    examples = [*PREDICATE_EXAMPLES.values(), *(one for name, one in FUNCTION_EXAMPLES.items() if name != "stem")]
+    examples = [PREDICATE_EXAMPLES[getattr(nodes, name)] for name in PREDICATES]
+    examples += [FUNCTION_EXAMPLES[name] for name in FUNCTIONS]
     records = RECORDS + [{"filter": f"{prefix}({text})"} for text, *_ in examples for prefix in ("", "not ")]
     form = compile_form([decode_subscription("s", json.dumps(record).encode()) for record in records])
     content = [form.values.to_list(), *(array.tolist() for array in form[1:])]

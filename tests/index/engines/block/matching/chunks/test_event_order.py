@@ -11,12 +11,13 @@ from tests.support.candidates import iter_chunks, touched
 from tests.support.planning import planned
 from tocsin.index.engines.block import matcher as matching
 from tocsin.index.engines.block.engine import BlockEngine
-from tocsin.index.engines.block.format.layout import MATCH_ALL, Int64s
+from tocsin.index.engines.block.format.layout import MATCH_ALL
 from tocsin.index.engines.block.matcher import BlockMatcher
 from tocsin.index.engines.block.matching.chunks import event_order
 from tocsin.index.engines.block.matching.chunks.event_order import chunk_boundaries
 from tocsin.index.engines.block.matching.chunks.translated_block import TERMS
 from tocsin.index.events.event_block import EventBlock
+from tocsin.index.primitives.jit.annotations import Int64s
 from tocsin.schemas.expression import And, Contains, Derive, Exists, Expression, In, Not, Range, StartsWith, Within
 from tocsin.schemas.records import Event, Subscription
 from tocsin.schemas.semantics.reference.oracle import match_subscription

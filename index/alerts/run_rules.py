@@ -1,0 +1,179 @@
+"""The rules by which the runs of ``on_change`` begin and end."""
+
+from __future__ import annotations
+
+import numpy as np
+
+from tocsin.index.alerts import columns as col
+from tocsin.index.alerts import layout as at
+from tocsin.index.alerts.key_times import (
+    begin_incident,
+    earliest_arrival,
+    is_late,
+    note_arrival,
+    note_time,
+    time_of,
+)
+from tocsin.index.alerts.layout import NEVER, NONE, Tables
+from tocsin.index.alerts.steps import Groups
+from tocsin.index.alerts.storage import (
+    emit,
+    empty_blob,
+    has_current_rules,
+    has_expired,
+    link_run,
+    store_text,
+    time_lapse,
+)
+from tocsin.index.alerts.value_texts import read_word
+from tocsin.index.primitives.jit.annotations import Bool, Int, Int64s
+from tocsin.index.primitives.jit.kernel import inlined, kernel
+from tocsin.schemas.alerts import LAPSE
+
+
+@kernel
+def open_run(groups: Groups, group: Int, entry: Int, tables: Tables) -> None:
+    """Open a run unless it is open, and store its key. Release 0.2.0 stored none."""
+    entries, event = tables.entries, groups.owner[group]
+    if not entries[entry, at.FLAGS] & at.OPEN:
+        time, offset = time_of(groups, event, entry, tables), groups.events[col.OFFSET, event]
+        entries[entry, at.FLAGS] = entries[entry, at.FLAGS] & at.LISTED | at.OPEN
+        entries[entry, at.STARTED] = time
+        begin_incident(time, offset if offset >= 0 else groups.sequence[event], entry, tables)
+        link_run(entry, tables)
+    if has_current_rules(tables):
+        store_text(groups.keys, groups.key_offsets, groups.columns[col.KEY, group], False, entry, tables)
+
+
+@inlined
+def is_unmatched_run(groups: Groups, group: Int, entry: Int, tables: Tables) -> Bool:
+    """Return whether an entry has an open run that the event did not match."""
+    return (
+        tables.entries[entry, at.TOUCHED] != groups.sequence[groups.owner[group]]
+        and tables.entries[entry, at.FLAGS] & at.OPEN != 0
+        and not has_expired(entry, tables)
+    )
+
+
+@kernel
+def end_run(groups: Groups, group: Int, entry: Int, tables: Tables) -> Bool:
+    """Apply an event that does not match an open run, and return whether the run has ended."""
+    entries, event = tables.entries, groups.owner[group]
+    slot, time = entries[entry, at.SLOT], time_of(groups, event, entry, tables)
+    if is_late(time, entry, tables):
+        return False
+    if has_lapsed(groups, event, entry, tables):
+        lapse(group, entry, tables)
+        return True
+    if not _has_names(groups, event, tables.rules[slot, at.NEEDED], tables.names):
+        if not entries[entry, at.FLAGS] & at.IS_LAPSING:
+            _begin_lapse(groups, group, entry, tables)
+        return False
+    if entries[entry, at.FLAGS] & at.HAS_NOTIFIED and tables.rules[slot, at.RESOLVED]:
+        emit(group, entry, at.ENDED, 0, NONE, tables)
+    entries[entry, at.FLAGS] &= at.LISTED
+    empty_blob(entry, tables)
+    if has_current_rules(tables):
+        note_time(time, entry, tables)
+    return True
+
+
+@inlined
+def has_lapsed(groups: Groups, event: Int, entry: Int, tables: Tables) -> Bool:
+    """Return whether a run's deadline precedes an event, although the clock has not reached it."""
+    if not tables.entries[entry, at.FLAGS] & at.IS_LAPSING:
+        return False
+    return earliest_arrival(groups, event, entry, tables) >= tables.waits[entry, at.LAPSES]
+
+
+@kernel
+def lapse(group: Int, entry: Int, tables: Tables) -> None:
+    """End a run whose deadline has passed."""
+    entries, rules = tables.entries, tables.rules
+    slot, deadline = entries[entry, at.SLOT], tables.waits[entry, at.LAPSES]
+    is_reported = rules[slot, at.RESOLVED] and rules[slot, at.IS_LIVE] and deadline <= rules[slot, at.NOT_AFTER]
+    if is_reported and entries[entry, at.FLAGS] & at.HAS_NOTIFIED:
+        emit(group, entry, at.LAPSED, 0, entries[entry, at.BLOB], tables)
+        tables.output[tables.counters[at.OUTPUTS] - 1, at.OUT_WAIT_START] = deadline - LAPSE
+    rules[slot, at.UNRELATED] += 1
+    entries[entry, at.FLAGS] &= at.LISTED
+    entries[entry, at.BLOB] = NONE  # the output refers to it, so the next run needs another
+
+
+@kernel
+def _begin_lapse(groups: Groups, group: Int, entry: Int, tables: Tables) -> None:
+    entries = tables.entries
+    deadline = note_arrival(groups, groups.owner[group], entry, tables) + LAPSE
+    if tables.waits[entry, at.LAPSES]:  # the earlier item may still be in the heap, and must not come too late
+        deadline = max(deadline, tables.waits[entry, at.LAPSES])
+    tables.waits[entry, at.LAPSES] = deadline
+    expires = deadline + tables.rules[entries[entry, at.SLOT], at.LIFETIME]
+    entries[entry, at.EXPIRES] = max(entries[entry, at.EXPIRES], expires)
+    entries[entry, at.FLAGS] |= at.IS_LAPSING
+    time_lapse(entry, tables)
+    if entries[entry, at.BLOB] == NONE:
+        open_run(groups, group, entry, tables)
+
+
+@kernel
+def _has_names(groups: Groups, event: Int, needed: Int, names: Int64s) -> Bool:
+    """Return whether an event has the whole name set that starts at ``needed``."""
+    row = groups.events[col.PRESENT, event]
+    if not names[needed] or row < 0:
+        return True
+    found = 0
+    for start in range(groups.name_offsets[row], groups.name_offsets[row + 1], 8):
+        digest = read_word(groups.names, start)
+        for word in range(needed + 1, needed + 1 + names[needed]):
+            found += names[word] == digest
+    return found == names[needed]
+
+
+@kernel
+def end_unmatched_runs(groups: Groups, group: Int, tables: Tables) -> Bool:
+    """End the runs of a key that its event did not match, and unlink closed ones. Return False if the output is full.
+
+    The call is then repeated, so a run that stays open is marked as touched, and sees the event only once.
+    """
+    entries, key, event = tables.entries, groups.columns[col.KEY, group], groups.owner[group]
+    low, high, sequence = groups.digests[key, 0], groups.digests[key, 1], groups.sequence[event]
+    bucket = low & (len(tables.runs) - 1)
+    previous, entry = NONE, tables.runs[bucket] + 0
+    while entry != NONE:
+        slot, following = entries[entry, at.SLOT], entries[entry, at.NEXT_RUN]
+        if entries[entry, at.TOUCHED] == sequence and entries[entry, at.FLAGS] & at.OPEN:  # the usual case
+            previous, entry = entry, following
+            continue
+        if (
+            is_unmatched_run(groups, group, entry, tables)
+            and entries[entry, at.KEY_LOW] == low
+            and entries[entry, at.KEY_HIGH] == high
+            and _observes(groups.events, event, slot, tables.rules)
+        ):
+            if tables.counters[at.OUTPUTS] == len(tables.output):
+                return False
+            if not end_run(groups, group, entry, tables):
+                entries[entry, at.TOUCHED] = sequence
+        if entries[entry, at.FLAGS] & at.OPEN:
+            previous = entry
+        else:
+            entries[entry, at.FLAGS] &= ~at.IS_LINKED
+            if previous == NONE:
+                tables.runs[bucket] = following
+            else:
+                entries[previous, at.NEXT_RUN] = following
+        entry = following
+    return True
+
+
+@inlined
+def _observes(events: Int64s, event: Int, slot: Int, rules: Int64s) -> Bool:
+    """Return whether any event of a key can end a subscription's run, and this one was matched against it."""
+    if rules[slot, at.HAS_UNTIL] or events[col.LOGGED, event] < rules[slot, at.SINCE]:
+        return False
+    shards, timestamp = events[col.SHARDS, event], events[col.TIMESTAMP, event]
+    if shards > 1 and np.uint64(rules[slot, at.ID_HASH]) % np.uint64(shards) != np.uint64(events[col.SHARD, event]):
+        return False
+    if timestamp == NEVER:  # an event without a time is outside every bound
+        return rules[slot, at.NOT_BEFORE] == NEVER and rules[slot, at.NOT_AFTER] == -NEVER
+    return rules[slot, at.NOT_BEFORE] <= timestamp <= rules[slot, at.NOT_AFTER]

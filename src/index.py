@@ -1,8 +1,0 @@
-"""The old name of `tocsin.index`, kept so that existing programs keep working."""
-
-from pkgutil import extend_path
-
-from tocsin._compat.finder import install
-
-__path__ = extend_path([], __name__)  # this module must not hide an application's namespace package of the same name
-install(__name__)

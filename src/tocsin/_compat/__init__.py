@@ -1,1 +1,0 @@
-"""Aliases for the import paths and names of earlier releases."""
