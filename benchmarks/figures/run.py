@@ -187,8 +187,7 @@ def _measure_job(figures: Figures, console: Console) -> Iterator[str]:
     write_json(formats.FILE, formats.measure(scale))
     yield "formats"
     if scale == 1:  # the simulation has no smaller size
-        sources = backlogs.find_sources(None)
-        write_json(backlogs.FILE, backlogs.simulate_columns(backlogs.COMMITS, sources, console))
+        write_json(backlogs.FILE, backlogs.simulate_columns(backlogs.COMMITS, console))
         yield "simulated backlogs"
     write_json(scaling.FILE, *scaling.measure([ROOT / "src"], scale, console))
     yield "the serial work"

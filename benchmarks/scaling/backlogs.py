@@ -6,7 +6,7 @@ after the first 12 s of a backlog. The last commit mode runs again without split
 With ``--real``, the job matches the demo's flights on this machine's cores, and a rate is that of a whole backlog.
 A release's job takes turns with it, each while the other is suspended.
 
-Command: ``python -m benchmarks.scaling.backlogs [--real] [--release 0.7.0] [--commit driver auto]``
+Command: ``python -m benchmarks.scaling.backlogs [--real [--release 0.7.0]] [--commit driver auto]``
 """
 
 from __future__ import annotations
@@ -87,12 +87,14 @@ def main(argv: Sequence[str] | None = None) -> None:
     parser.add_argument("--release", help="also measure a release from 0.7.0 on, or the import folder of a checkout")
     parser.add_argument("--commit", nargs="+", choices=(*COMMITS, "tasks"), default=COMMITS, help="job.commit")
     options = parser.parse_args(argv)
+    if options.release and not options.real:
+        parser.error("--release needs --real, because the simulation changes internal limits of the present code")
     require_folder()
-    sources = find_sources(options.release)
     if options.real:
+        sources = find_sources(options.release)
         columns = {f"`{commit}`": measure_real(commit, sources, Console()) for commit in options.commit}
     else:
-        columns = simulate_columns(options.commit, sources, Console())
+        columns = simulate_columns(options.commit, Console())
     for title, cases in columns.items():
         print(_format_comparison(title if options.real else f"{title}, **simulated**", cases))
     if not options.real and tuple(options.commit) == COMMITS:
@@ -107,23 +109,22 @@ def find_sources(release: str | None) -> dict[str, Path]:
     return sources
 
 
-def simulate_columns(commits: Sequence[str], sources: Mapping[str, Path], console: Console) -> dict[str, Results]:
+def simulate_columns(commits: Sequence[str], console: Console) -> dict[str, Results]:
     """Return the columns of the table by their titles. The ideal is among them, because it changes with the costs."""
-    columns = {f"`{commit}`": simulate(commit, sources, console) for commit in commits}
-    columns[f"`{commits[-1]}`, not split"] = simulate(commits[-1], {PRESENT: sources[PRESENT]}, console, splits=False)
+    columns = {f"`{commit}`": simulate(commit, console) for commit in commits}
+    columns[f"`{commits[-1]}`, not split"] = simulate(commits[-1], console, splits=False)
     return columns | {IDEAL: {name: {PRESENT: [case.ideal_rate]} for name, case in SIMULATED.items()}}
 
 
-def simulate(commit: str, sources: Mapping[str, Path], console: Console, splits: bool = True) -> Results:
+def simulate(commit: str, console: Console, splits: bool = True) -> Results:
     """Return the simulated events per second of each case."""
-    results: Results = defaultdict(dict)
+    results: Results = {}
     mode = commit if splits else f"{commit}, not split"
-    for version, source in sources.items():
-        with _simulated_job(commit, source, splits) as (job, folder):
-            for name, case in SIMULATED.items():
-                rate = _simulate_backlog(job, folder, case)
-                console.print(f"simulated, {version}, {mode}, {name}: {rate:,.0f} events/s")
-                results[name][version] = [rate]
+    with _simulated_job(commit, splits) as (job, folder):
+        for name, case in SIMULATED.items():
+            rate = _simulate_backlog(job, folder, case)
+            console.print(f"simulated, {mode}, {name}: {rate:,.0f} events/s")
+            results[name] = {PRESENT: [rate]}
     return results
 
 
@@ -182,7 +183,7 @@ def _format_comparison(title: str, cases: Results) -> str:
 
 
 @contextmanager
-def _simulated_job(commit: str, source: Path, splits: bool) -> Iterator[tuple[BenchJob, Path]]:
+def _simulated_job(commit: str, splits: bool) -> Iterator[tuple[BenchJob, Path]]:
     settings = (
         f"job.master=local[{CORES}]",
         f"job.commit={commit}",
@@ -190,13 +191,13 @@ def _simulated_job(commit: str, source: Path, splits: bool) -> Iterator[tuple[Be
         "job.ratify=false",  # its probes would sleep like events
         f"topics.partitions={CORES}",
         f"spark.spark.python.daemon.module={simulation.__name__}",
-        *(() if splits else ("job.split_partitions=false",)),  # releases that never split reject the setting
+        *(() if splits else ("job.split_partitions=false",)),
     )
     wrapper = partial(wrapped_command, simulation.__name__, settings)
     with tempfile.TemporaryDirectory(prefix="tocsin-bench-") as name, Broker() as broker:
         folder = Path(name)
         job = BenchJob(
-            broker.bootstrap_servers, folder, *settings, trace=folder / "trace", release=source, command=wrapper
+            broker.bootstrap_servers, folder, *settings, trace=folder / "trace", release=PRESENT_SOURCE, command=wrapper
         )
         job.subscribe({f"s{number}": b'{"filter": "a = 1"}' for number in range(TOP)})
         with job:

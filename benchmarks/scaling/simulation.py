@@ -24,19 +24,19 @@ TASK_WRITING = 0.7 * DRIVER_WRITING
 COST_FILE = "event-seconds"
 """In the job's working directory, the time to read and match an event. Without the file, nothing sleeps."""
 
-LIMITS = {
-    "pass_cost": ("SMALL_EVENTS",),  # first, because other modules import it by name
-    "batch_size": ("MIN_EVENTS", "MAX_EVENTS"),
-    "task_commits": ("SMALL_BYTES", "MEMORY_EVENTS"),
-}
-
 
 def run_driver() -> None:
     """Run the command with limits that have shrunk like the events."""
-    for name, limits in LIMITS.items():
-        module = import_module(f"tocsin.stream.queries.{name}")
-        for limit in limits:
-            setattr(module, limit, getattr(module, limit) // WEIGHT)
+    from tocsin.stream.queries import pass_cost
+
+    pass_cost.SMALL_EVENTS //= WEIGHT  # first, because other modules import it by name
+
+    from tocsin.stream.queries import batch_size, committer
+
+    batch_size.MIN_EVENTS //= WEIGHT
+    batch_size.MAX_EVENTS //= WEIGHT
+    committer.SMALL_BYTES //= WEIGHT
+    committer.MEMORY_EVENTS //= WEIGHT
     _slow_writing(DRIVER_WRITING)
     import_module("tocsin.stream.apps.cli.main").main()
 
