@@ -43,6 +43,11 @@ class ValidationError(TocsinError):
         return f"{self.message} (at {self.path})" if self.path else self.message
 
 
+def name_subscription(id_: str, error: ValidationError) -> ValidationError:
+    """Return an error with the id in its message, for a call that takes many subscriptions."""
+    return ValidationError(error.code, f"subscription {id_!r:.80}: {error.message}", error.path)
+
+
 def first_line(error: object) -> str:
     """Return the first line of an error's message, or the name of its type if the message is empty."""
     return next(iter(str(error).strip().splitlines()), type(error).__name__)

@@ -11,7 +11,7 @@ from pyspark.sql import functions as sf
 
 from tocsin.index.api.matcher import Matcher
 from tocsin.index.api.subscription_records import LABEL_PREFIX
-from tocsin.schemas.errors import TocsinError, ValidationError
+from tocsin.schemas.errors import TocsinError, ValidationError, name_subscription
 from tocsin.schemas.limits import Limits
 from tocsin.stream.apps.dataframes.event_columns import JSON_OPTIONS, named_column, require_distinct
 from tocsin.stream.apps.dataframes.spark_compat import collect_rows
@@ -45,7 +45,7 @@ class _RowsMatcher(Matcher):
         self._on_error = on_error
 
     def _report_rejection(self, id_: str, error: ValidationError) -> None:
-        named = ValidationError(error.code, f"subscription {id_!r:.80}: {error.message}", error.path)
+        named = name_subscription(id_, error)
         if self._on_error is None:
             raise named
         self._on_error(id_, named)

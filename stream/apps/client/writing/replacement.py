@@ -14,7 +14,7 @@ from typing import NamedTuple
 
 from tocsin.schemas import records
 from tocsin.schemas.codecs.json_codec import decode_id, encode_subscription
-from tocsin.schemas.errors import TocsinError, ValidationError
+from tocsin.schemas.errors import TocsinError, ValidationError, name_subscription
 from tocsin.schemas.limits import NO_LIMITS
 from tocsin.schemas.state_errors import ConflictError
 from tocsin.schemas.validation.id_prefix import check_id_has_prefix, check_prefix
@@ -90,7 +90,7 @@ class NewSet:
         """Reject a proven mistake in the records to be written. One that is stored and unchanged stays."""
         for key in keys:
             if (found := self.rejections.get(key)) is not None:
-                raise ValidationError(found.code, f"subscription {key.decode()!r:.80}: {found}", found.path)
+                raise name_subscription(key.decode(), found.to_error())
 
     def has(self, key: bytes, canonical: bytes) -> bool:
         """Return whether the subscription with this id has this canonical record."""

@@ -13,7 +13,7 @@ from tocsin.index.api.results import Subscription
 from tocsin.index.api.subscription_records import Rejected, iterate_subscriptions
 from tocsin.index.api.tables import Table
 from tocsin.schemas import records
-from tocsin.schemas.errors import ValidationError
+from tocsin.schemas.errors import ValidationError, name_subscription
 from tocsin.stream.apps.client.results import WaitTimeout
 from tocsin.stream.apps.client.writing import encoding
 from tocsin.stream.apps.client.writing.bulk import Rejections
@@ -63,7 +63,7 @@ def report_rejections(rejections: Rejections, on_error: ErrorHandler | None) -> 
     errors = []
     try:
         for key, error in rejections:
-            errors.append(_with_id(key.decode(), error))
+            errors.append(name_subscription(key.decode(), error))
             if on_error is not None:
                 on_error(key.decode(), errors[-1])
     except WaitTimeout:
@@ -98,16 +98,12 @@ def _validate(
             ids.append(id_)
         except ValidationError as error:
             if on_error is None:
-                raise _with_id(id_, error) from None
-            on_error(id_, _with_id(id_, error))
+                raise name_subscription(id_, error) from None
+            on_error(id_, name_subscription(id_, error))
     if on_error is not None:
         for id_, problem in unreadable:
             on_error(id_, problem)
     warn_of_repeated_ids(ids, mistakes.add)
-
-
-def _with_id(id_: str, error: ValidationError) -> ValidationError:
-    return ValidationError(error.code, f"subscription {id_!r:.80}: {error.message}", error.path)
 
 
 def _as_pair(given: Subscription | tuple[str, Body]) -> tuple[str, Body]:
