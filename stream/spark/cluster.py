@@ -75,10 +75,6 @@ def send_kernels(context: SparkContext, engine: str) -> None:
 
 def _packages(settings: Settings) -> list[str]:
     """Return the packages whose versions can change this job's results."""
-    formats = {
-        *settings.events.list_formats(settings.topics.event_topics),
-        settings.subscriptions.format,
-        settings.notifications.format,
-    }
+    formats = {*settings.event_formats, settings.subscriptions.format, settings.notifications.format}
     avro = ["fastavro"] if formats - {"json", "connect_json"} else []
     return [*MATCHING_PACKAGES, *avro, *(["protobuf"] if any("protobuf" in one for one in formats) else [])]

@@ -22,7 +22,7 @@ def read_event(text: bytes, time: int, settings: Settings) -> Event:
     ``$key``, ``$topic`` and ``$headers`` may stand beside ``schema`` and ``payload``. ``time`` is in microseconds.
     """
     options = time, settings.limits, settings.ignores_ranking
-    if "connect_json" not in settings.events.list_formats(settings.topics.event_topics):
+    if "connect_json" not in settings.event_formats:
         return decode_event(text, *options)
     envelope, metadata = _split_metadata(text)
     if split_envelope(envelope) is None:

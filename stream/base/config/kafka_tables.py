@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable
 from pathlib import Path
 from typing import Annotated, Literal
 
@@ -214,10 +213,6 @@ class Events(msgspec.Struct, frozen=True, kw_only=True):
         own: dict[str, str | None] = {name: value for (owner, _, name), value in parts if owner == topic}
         reset = dict.fromkeys(("schema_file", "message") if "format" in own else ())
         return msgspec.structs.replace(self, by_topic={}, **(reset | own))
-
-    def list_formats(self, topics: Iterable[str]) -> list[EventFormat]:
-        """Return the distinct formats of some topics, beginning with that of the first."""
-        return list(dict.fromkeys(self.of_topic(topic).format for topic in topics))
 
     def with_absolute_paths(self) -> Events:
         """Return settings that name the same schema files from any folder."""

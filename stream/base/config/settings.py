@@ -249,8 +249,7 @@ def _check_consistency(settings: Settings, sources: Mapping[str, str]) -> None:
     if (alerts := settings.topics.alert_topic(settings.job.name)) in (*names, state):
         raise TocsinError(f"topics.alerts must name a topic of its own, not {alerts}")
     check_event_formats(settings.events, settings.topics.event_topics)
-    of_events = settings.events.list_formats(settings.topics.event_topics)
-    for format_ in (*of_events, settings.subscriptions.format, settings.notifications.format):
+    for format_ in (*settings.event_formats, settings.subscriptions.format, settings.notifications.format):
         if format_.endswith("_registry"):
             _check_registry(format_, settings.registry, sources)
     if settings.topics.replication_factor == 0:
