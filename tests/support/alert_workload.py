@@ -5,7 +5,7 @@ from collections import defaultdict
 from fractions import Fraction
 
 from tocsin.schemas.codecs.json_codec import decode_subscription
-from tocsin.schemas.semantics.reference.alert_oracle import OracleAlert, value_set
+from tocsin.schemas.semantics.reference.oracle_keys import OracleAlert, value_set
 from tocsin.schemas.values import SCORE_SCALE
 
 MINUTE = 60_000_000

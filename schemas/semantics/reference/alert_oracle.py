@@ -8,43 +8,33 @@ from __future__ import annotations
 import math
 from collections.abc import Iterator
 from dataclasses import dataclass, field
-from fractions import Fraction
 from typing import Literal, NamedTuple
 
-from tocsin.schemas.alerts import DEFAULT_GRACE_SECONDS, LAPSE, AlertPolicy, LeastChange, converted_attribute
+from tocsin.schemas.alerts import DEFAULT_GRACE_SECONDS, LAPSE, AlertPolicy
 from tocsin.schemas.codecs.wire_expression import scope_digest
 from tocsin.schemas.codecs.wire_subscription import until_subscription
-from tocsin.schemas.functions.numerals import as_written, single_number, to_numbers, wide_integers
+from tocsin.schemas.functions.numerals import single_number
 from tocsin.schemas.records import AlertStatus, Event, Subscription
 from tocsin.schemas.semantics.reference.oracle import in_scope, match_subscription
-from tocsin.schemas.semantics.reference.oracle_sums import UNIT, add_amount, read_amount
+from tocsin.schemas.semantics.reference.oracle_keys import (
+    Key,
+    KeyState,
+    KeyTime,
+    OracleAlert,
+    cools_down,
+    is_due,
+    read_values,
+    value_set,
+)
+from tocsin.schemas.semantics.reference.oracle_sums import UNIT, read_amount
 from tocsin.schemas.semantics.reference.run_ends import has_attribute, needed_attributes
 from tocsin.schemas.validation.policy_warnings import describe_ignored_events, describe_late_events
-from tocsin.schemas.values import Value, value_key
+from tocsin.schemas.values import Value
 
 RETENTION = 3_600_000_000
 """How much longer than its policy's longest duration an entry is kept."""
 
 DEFAULT_GRACE = round(DEFAULT_GRACE_SECONDS * 1e6)
-
-Key = tuple[frozenset[object], ...]
-"""The set of values of each attribute in ``per``."""
-
-
-class OracleAlert(NamedTuple):
-    """A notification. ``points`` is a fixed-point score, and ``reference`` the values that ``changed`` compared with.
-
-    ``cited`` is the ``origin`` of the event that it cites, or None for an expected key or a lapsed run. ``total`` is
-    that of a sum's window. `AlertOracle.recipient` tells which topic and labels it has.
-    """
-
-    id: str
-    status: AlertStatus
-    key: Key
-    points: int
-    cited: object
-    reference: frozenset[object] | None = None
-    total: Fraction | None = None
 
 
 class OracleIncident(NamedTuple):
@@ -54,37 +44,6 @@ class OracleIncident(NamedTuple):
     status: Literal["firing", "pending", "silent"]
     key: Key
     since: int
-
-
-class _Time(NamedTuple):
-    """An event's time, and whether it is the job's because the timestamp was unusable."""
-
-    value: int
-    is_jobs: bool
-
-    def of_key(self, entry: _Entry) -> _Time:
-        return _Time(int(max(self.value, entry.newest)), True) if self.is_jobs else self
-
-
-@dataclass
-class _Entry:
-    """``lag`` is how far the key's timestamps are behind the clock, or None after an unusable one."""
-
-    lag: int | None = 0
-    newest: float = -math.inf
-    expires: float = -math.inf
-    notified: int | None = None
-    window: dict[object, int] = field(default_factory=dict)
-    amounts: dict[int, int] = field(default_factory=dict)
-    run_start: int | None = None
-    run_has_notified: bool = False
-    is_lapsing: bool = False
-    reference: tuple[Value, ...] | None = None
-    deadline: float = -math.inf
-    pending_silence: OracleAlert | None = None
-    is_silent: bool = False
-    is_expected: bool = False
-    version: Subscription | None = None
 
 
 @dataclass
@@ -97,7 +56,7 @@ class _Subscriber:
     subscription: Subscription
     policy: AlertPolicy
     until: Subscription | None = None
-    entries: dict[Key, _Entry] = field(default_factory=dict)
+    entries: dict[Key, KeyState] = field(default_factory=dict)
     is_starting: bool = True
     is_resuming: bool = False
     recipients: dict[tuple[Key, AlertStatus], Subscription] = field(default_factory=dict)
@@ -108,7 +67,7 @@ class _Subscriber:
     unrelated: int = 0
     ignored: int = 0
 
-    def deadline(self, entry: _Entry) -> float:
+    def deadline(self, entry: KeyState) -> float:
         start = self.subscription.not_before
         return entry.deadline if start is None else max(entry.deadline, start + self.policy.silence)
 
@@ -163,7 +122,7 @@ class AlertOracle:
                 if entry.pending_silence is not None:
                     entry.deadline = max(entry.deadline, time + own.policy.silence)
             for key in own.expected_keys() if own.is_starting else ():
-                entry = own.entries[key] = self._find(own, key) or _Entry()
+                entry = own.entries[key] = self._find(own, key) or KeyState()
                 if not entry.is_expected and not entry.is_silent:
                     entry.deadline = max(entry.deadline, time + own.policy.silence)
                     entry.pending_silence = entry.pending_silence or OracleAlert(id_, "silent", key, 0, None)
@@ -188,7 +147,7 @@ class AlertOracle:
         self.start_deadlines(time)
         for own in self._subscribers.values():
             own.recipients.clear()
-        subscribers, given = sorted(self._subscribers.items()), _Time(time, is_jobs_time)
+        subscribers, given = sorted(self._subscribers.items()), KeyTime(time, is_jobs_time)
         return [alert for _, own in subscribers for alert in self._apply(own, event, origin, given)]
 
     def advance(self, clock: int) -> list[OracleAlert]:
@@ -249,7 +208,7 @@ class AlertOracle:
         late = [describe_late_events(own.late, own.late_before, bool(own.policy.window))] if own.late else []
         return late + ([describe_ignored_events(own.ignored, own.policy)] if own.ignored else [])
 
-    def _apply(self, own: _Subscriber, event: Event, origin: object, given: _Time) -> Iterator[OracleAlert]:
+    def _apply(self, own: _Subscriber, event: Event, origin: object, given: KeyTime) -> Iterator[OracleAlert]:
         subscription, policy = own.subscription, own.policy
         if not in_scope(subscription, event):
             return
@@ -260,13 +219,13 @@ class AlertOracle:
         if points is None:
             yield from self._end_run(own, OracleAlert(subscription.id, "resolved", key, 0, origin), event, given)
             return
-        values = _read_values(policy, event)
+        values = read_values(policy, event)
         if (policy.distinct or policy.changed) and values == ():
             return
         if values is None or not self._is_usable(own, key, values):
             own.ignored += 1
             return
-        entry = own.entries[key] = self._find(own, key) or _Entry()
+        entry = own.entries[key] = self._find(own, key) or KeyState()
         given = given.of_key(entry)
         time = given.value
         if (policy.on_change or policy.changed) and self._is_late(own, entry, time):
@@ -279,7 +238,7 @@ class AlertOracle:
         alert = OracleAlert(subscription.id, "firing", key, points, origin)
         if policy.silence:
             yield from self._break_silence(own, entry, alert, given)
-        elif _is_due(policy, entry, values, time) and not _cools_down(policy, entry, time) and self._admit(own, time):
+        elif is_due(policy, entry, values, time) and not cools_down(policy, entry, time) and self._admit(own, time):
             own.recipients[key, "firing"] = subscription
             reference = None if entry.reference is None else value_set(entry.reference)
             yield alert._replace(reference=reference, total=sum(entry.amounts.values()) * UNIT if policy.sum else None)
@@ -312,7 +271,7 @@ class AlertOracle:
         own.sent_expires = max(own.sent_expires, max(time, self.now) + policy.within + policy.longest + RETENTION)
         return True
 
-    def _end_run(self, own: _Subscriber, end: OracleAlert, event: Event, given: _Time) -> Iterator[OracleAlert]:
+    def _end_run(self, own: _Subscriber, end: OracleAlert, event: Event, given: KeyTime) -> Iterator[OracleAlert]:
         """Apply an event that does not match. ``end`` is the alert if it ends a run at once."""
         if (entry := self._find(own, end.key)) is None or entry.run_start is None:
             return
@@ -332,22 +291,22 @@ class AlertOracle:
             entry.deadline = max(entry.deadline, self._note_arrival(entry, given) + LAPSE)
             entry.expires = max(entry.expires, entry.deadline + own.policy.longest + RETENTION)
 
-    def _has_lapsed(self, entry: _Entry, time: _Time) -> bool:
+    def _has_lapsed(self, entry: KeyState, time: KeyTime) -> bool:
         return entry.is_lapsing and self._earliest_arrival(entry, time) >= entry.deadline
 
-    def _lapse(self, own: _Subscriber, key: Key, entry: _Entry) -> list[OracleAlert]:
+    def _lapse(self, own: _Subscriber, key: Key, entry: KeyState) -> list[OracleAlert]:
         own.unrelated += 1
         alerts = _close_run(own, entry, OracleAlert(own.subscription.id, "resolved", key, 0, None))
         end = own.subscription.not_after
         return alerts if end is None or entry.deadline <= end else []
 
-    def _earliest_arrival(self, entry: _Entry, time: _Time) -> float:
+    def _earliest_arrival(self, entry: KeyState, time: KeyTime) -> float:
         """Return the moment of the clock before which an event cannot have been sent, judging by its key's lag."""
         if time.is_jobs or entry.lag is None:
             return -math.inf
         return time.value + min(entry.lag, max(self.now - time.value, 0))
 
-    def _note_arrival(self, entry: _Entry, time: _Time) -> int:
+    def _note_arrival(self, entry: KeyState, time: KeyTime) -> int:
         """Return the moment from which an event's deadline counts, and remember how far its timestamp is behind."""
         arrival = self._earliest_arrival(entry, time)
         if arrival < max(self.clock, time.value):  # the lag is unknown, or has grown
@@ -356,7 +315,9 @@ class AlertOracle:
         entry.lag = None if time.is_jobs else lag if lag > self._grace else 0
         return int(arrival)
 
-    def _break_silence(self, own: _Subscriber, entry: _Entry, match: OracleAlert, time: _Time) -> Iterator[OracleAlert]:
+    def _break_silence(
+        self, own: _Subscriber, entry: KeyState, match: OracleAlert, time: KeyTime
+    ) -> Iterator[OracleAlert]:
         earliest: float = time.value
         latest = time.value
         if time.value >= entry.newest:
@@ -375,24 +336,24 @@ class AlertOracle:
         entry.pending_silence, entry.is_silent = match._replace(status="silent"), False
         entry.deadline = max(entry.deadline, deadline)
 
-    def _is_late(self, own: _Subscriber, entry: _Entry, time: int) -> bool:
+    def _is_late(self, own: _Subscriber, entry: KeyState, time: int) -> bool:
         """Return whether an event is late, and count it if so."""
         if is_late := time < entry.newest - self._grace:
             own.late, own.late_before = own.late + 1, int(entry.newest)
         return is_late
 
-    def _precedes_window(self, own: _Subscriber, entry: _Entry, time: int) -> bool:
+    def _precedes_window(self, own: _Subscriber, entry: KeyState, time: int) -> bool:
         """Return whether an event is too old for its key's window, and count it as late if so."""
         newest = max((*entry.window.values(), *entry.amounts), default=time)
         if is_late := time <= newest - own.policy.within:
             own.late, own.late_before = own.late + 1, newest
         return is_late
 
-    def _touch(self, policy: AlertPolicy, entry: _Entry, time: int) -> None:
+    def _touch(self, policy: AlertPolicy, entry: KeyState, time: int) -> None:
         entry.newest = max(entry.newest, time)
         entry.expires = max(entry.expires, max(time, self.now) + policy.longest + RETENTION)
 
-    def _find(self, own: _Subscriber, key: Key) -> _Entry | None:
+    def _find(self, own: _Subscriber, key: Key) -> KeyState | None:
         """Return a key's entry, unless it has expired."""
         if (entry := own.entries.get(key)) is None or entry.expires > self.clock or entry.pending_silence is not None:
             return entry
@@ -403,12 +364,7 @@ class AlertOracle:
         return subscription.not_after is not None and subscription.not_after < self.clock
 
 
-def value_set(values: tuple[Value, ...] | list[Value]) -> frozenset[object]:
-    """Return an attribute's values in a form that is equal for equal sets. All NaNs count as one value."""
-    return frozenset(value_key(value) if value == value else "nan" for value in values)
-
-
-def _close_run(own: _Subscriber, entry: _Entry, end: OracleAlert) -> list[OracleAlert]:
+def _close_run(own: _Subscriber, entry: KeyState, end: OracleAlert) -> list[OracleAlert]:
     entry.run_start, entry.is_lapsing = None, False
     own.recipients[end.key, "resolved"] = entry.version or own.subscription
     return [end] if entry.run_has_notified and own.policy.resolved else []
@@ -423,54 +379,3 @@ def _is_valid(subscription: Subscription, time: int | None) -> bool:
     if time is None:
         return start is None and end is None
     return (start is None or start <= time) and (end is None or time <= end)
-
-
-def _read_values(policy: AlertPolicy, event: Event) -> tuple[Value, ...] | None:
-    """Return what ``distinct``, ``changed`` or ``sum`` reads, or None if ``to_number`` can convert no value."""
-    if policy.distinct:
-        values = event.attributes.get(policy.distinct, ())
-        doubles = set(wide_integers(values).values())  # such an integer counts once, by its digits
-        return tuple(value for value in values if value not in doubles)
-    operand = policy.changed or policy.sum
-    if operand not in event.attributes and (name := converted_attribute(operand)) and name in event.attributes:
-        return to_numbers(event.attributes[name]) or None
-    return event.attributes.get(operand, ()) if operand else ()
-
-
-def _is_due(policy: AlertPolicy, entry: _Entry, values: tuple[Value, ...], time: int) -> bool:
-    if policy.count:
-        counted = value_set(values) if policy.distinct else {object()}
-        window = entry.window | {value: max(time, entry.window.get(value, time)) for value in counted}
-        start = max(window.values()) - policy.within
-        entry.window = {value: seen for value, seen in window.items() if seen > start}
-        return len(entry.window) >= policy.count
-    if policy.sum:
-        entry.amounts = add_amount(entry.amounts, time, read_amount(values), policy.within)
-        return sum(entry.amounts.values()) * UNIT > as_written(policy.over)
-    if policy.on_change:
-        if entry.run_start is None:
-            entry.run_start, entry.run_has_notified = time, False
-        if entry.run_has_notified:
-            return bool(policy.repeat) and entry.notified is not None and time >= entry.notified + policy.repeat
-        return not policy.for_ or time - entry.run_start >= policy.for_
-    return not policy.changed or _has_changed(policy.least_change, entry, values)
-
-
-def _has_changed(least: LeastChange | None, entry: _Entry, values: tuple[Value, ...]) -> bool:
-    if entry.reference is None:
-        entry.reference = values
-    if least is None:
-        return value_set(values) != value_set(entry.reference)
-    old, new = single_number(entry.reference), single_number(values)
-    assert old is not None
-    assert new is not None
-    reference = as_written(old)
-    move = as_written(new) - reference
-    if move * least.direction < 0:
-        entry.reference = values
-        return False
-    return move != 0 and abs(move) >= as_written(least.amount) * (abs(reference) / 100 if least.is_percentage else 1)
-
-
-def _cools_down(policy: AlertPolicy, entry: _Entry, time: int) -> bool:
-    return bool(policy.cooldown) and entry.notified is not None and time < entry.notified + policy.cooldown

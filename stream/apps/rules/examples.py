@@ -15,7 +15,7 @@ from tocsin.schemas.functions.instants import parse_instant, to_datetime
 from tocsin.schemas.limits import Limits, describe_value
 from tocsin.schemas.records import AlertStatus, Event, Subscription
 from tocsin.schemas.semantics.lint.value_types import RECORD_PART
-from tocsin.schemas.semantics.reference.alert_oracle import Key, value_set
+from tocsin.schemas.semantics.reference.oracle_keys import Key, value_set
 from tocsin.stream.apps.rules.findings import Place, RuleError
 from tocsin.stream.apps.rules.paths import Report
 

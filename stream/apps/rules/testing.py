@@ -16,8 +16,9 @@ from tocsin.schemas.predicates import chains_of, inputs_of, iterate_leaves
 from tocsin.schemas.records import Event, Subscription
 from tocsin.schemas.semantics.lint.absence import describe_shared_key
 from tocsin.schemas.semantics.logic.flat_tree import is_leaf
-from tocsin.schemas.semantics.reference.alert_oracle import AlertOracle, Key, OracleAlert
+from tocsin.schemas.semantics.reference.alert_oracle import AlertOracle
 from tocsin.schemas.semantics.reference.oracle import match_subscription
+from tocsin.schemas.semantics.reference.oracle_keys import Key, OracleAlert
 from tocsin.schemas.validation.policy_warnings import describe_ungrouped_alerts
 from tocsin.stream.apps.rules.examples import ExpectedAlert, Step
 from tocsin.stream.apps.rules.files import Rule
