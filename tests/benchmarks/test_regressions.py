@@ -18,7 +18,7 @@ from benchmarks.regressions.scenarios import Step, Workload
 from benchmarks.regressions.server import Done, Failure
 from benchmarks.regressions.versions import start_version
 from benchmarks.regressions.workloads import WORKLOADS, make_workload
-from benchmarks.support.processes import cpu_seconds, living
+from benchmarks.support.processes import living
 from benchmarks.support.releases import ROOT
 from tests.support.waiting import wait_for
 from tocsin.schemas.errors import TocsinError
@@ -100,14 +100,25 @@ def test_a_run_that_compares_nothing_fails(failures, code, tmp_path, monkeypatch
     assert run.main(["churn", "--release", str(ROOT), "--differences", str(tmp_path / "differences")]) == code
 
 
+MEASURE_CHILD = r"""
+import subprocess, sys
+from benchmarks.support.processes import cpu_seconds
+
+work = "import time\nwhile time.process_time() < 0.2: pass\nprint(flush=True)\ninput()"
+started = cpu_seconds()
+with subprocess.Popen([sys.executable, "-c", work], stdin=subprocess.PIPE, stdout=subprocess.PIPE) as child:
+    child.stdout.readline()
+    print(cpu_seconds() - started)
+    child.communicate(b"\n")
+print(cpu_seconds() - started)
+"""
+
+
 def test_the_cpu_time_of_running_and_ended_children_counts():
-    work = "import time\nwhile time.process_time() < 0.2: pass\nprint(flush=True)\ninput()"
-    started = cpu_seconds()
-    with subprocess.Popen([sys.executable, "-c", work], stdin=subprocess.PIPE, stdout=subprocess.PIPE) as child:
-        child.stdout.readline()
-        assert cpu_seconds() - started > 0.17
-        child.communicate(b"\n")
-    assert cpu_seconds() - started > 0.17
+    # In a process of its own, because the shared jobs of other tests are descendants of this one.
+    running, ended = map(float, subprocess.check_output([sys.executable, "-c", MEASURE_CHILD], cwd=ROOT).split())
+    assert running > 0.17
+    assert ended > 0.17
 
 
 def test_an_unknown_workload_or_release_is_rejected(tmp_path, capsys):
