@@ -1,4 +1,4 @@
-"""What an edit that keeps a subscription's state does to its entries. Each function passes over all entries once."""
+"""What an edit that keeps a subscription's state does to its entries. No function passes over them twice."""
 
 from __future__ import annotations
 
@@ -54,6 +54,11 @@ def postpone_deadlines(tables: Tables, slots: Int64s, time: int) -> None:
     deadlines = time + tables.rules[tables.entries[armed, at.SLOT], at.SILENCE]
     tables.entries[armed, at.DEADLINE] = np.maximum(tables.entries[armed, at.DEADLINE], deadlines)
     tables.waits[lapsing, at.LAPSES] = np.maximum(tables.waits[lapsing, at.LAPSES], time + LAPSE)
+
+
+def note_gap(tables: Tables, slots: list[int], time: int) -> None:
+    """Record that some slots have not seen every partition before a time."""
+    tables.rules[slots, at.COMPLETE_FROM] = np.maximum(tables.rules[slots, at.COMPLETE_FROM], time)
 
 
 def limit_deadlines(tables: Tables, time: int) -> None:

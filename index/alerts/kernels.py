@@ -24,6 +24,7 @@ from tocsin.index.alerts.storage import (
     empty_blob,
     find_entry,
     find_or_add,
+    lapse_of,
     note_match,
     replace_first_timer,
     store_text,
@@ -77,7 +78,7 @@ def fire_timers(tables: Tables) -> Bool:
             return False
         entry = timers[0, 1]
         flags = entries[entry, at.FLAGS]
-        deadline = tables.waits[entry, at.LAPSES] if flags & at.IS_TIMED else deadline_of(entry, tables)
+        deadline = lapse_of(entry, tables) if flags & at.IS_TIMED else deadline_of(entry, tables)
         if deadline > timers[0, 0]:
             replace_first_timer(deadline, entry, tables)
             continue
@@ -172,7 +173,8 @@ def _is_due(groups: Groups, group: Int, entry: Int, time: Int, tables: Tables) -
             open_run(groups, group, entry, tables)
         if entries[entry, at.FLAGS] & at.HAS_NOTIFIED:
             return rules[slot, at.REPEAT] != 0 and time >= entries[entry, at.NOTIFIED] + rules[slot, at.REPEAT]
-        return not rules[slot, at.FOR] or time - entries[entry, at.STARTED] >= rules[slot, at.FOR]
+        started = max(entries[entry, at.STARTED], rules[slot, at.COMPLETE_FROM])
+        return not rules[slot, at.FOR] or time - started >= rules[slot, at.FOR]
     if kind == at.EACH_MATCH:
         return True
     if kind == at.COMPARES_VALUES:

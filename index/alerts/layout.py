@@ -43,7 +43,8 @@ FIRST_RULES, LAG_RULES, CURRENT_RULES = 1, 6, 6
 Version 2, of release 0.3.0, differs from 3 only in the order in which the job merges partitions. Version 3, of release
 0.4.0, differs from 4 only in that an edit discards the matches that wait for the merge. Version 4, of release
 0.5.0, differs from 5 only in that every alert has the latest topic and labels. Version 5, of releases 0.6.0 to
-0.9.0, ignores a key's lag. All else that is new in 6 depends on columns and policies that earlier logs lack.
+0.9.0, ignores a key's lag and `COMPLETE_FROM`. All else that is new in 6 depends on columns and policies that earlier
+logs lack.
 """
 
 CAP_KEY = 0
@@ -58,16 +59,22 @@ NEVER = -(2**62)
 NOWHERE = 2**62
 """A place after the end of any log."""
 
-RULE_COLUMNS = 28
+STORED_RULE_COLUMNS, RULE_COLUMNS = 28, 29
 KIND, SINCE, LIFETIME, SUPPRESSED, REPEAT, FOR, COOLDOWN, HAS_UNTIL = range(8)
 COUNT, WITHIN, SILENCE, RESOLVED, DIRECTION, AMOUNT, IS_PERCENTAGE, NOT_BEFORE, NOT_AFTER, NEEDED = range(8, 18)
-IS_LIVE, IS_PAUSED, IS_STARTING, IS_RESUMING, ID_HASH, KEYS, ALERTS, EVICTED, LATE, UNRELATED = range(18, RULE_COLUMNS)
+IS_LIVE, IS_PAUSED, IS_STARTING, IS_RESUMING, ID_HASH, KEYS, ALERTS, EVICTED, LATE, UNRELATED = range(18, 28)
 """The columns that most matches read come first.
 
 ``SINCE`` is the place in the log from which events count, or `NOWHERE` for a paused or removed subscription. ``AMOUNT``
 has the bits of a double. ``IS_STARTING`` and ``IS_RESUMING`` mark deadlines that have yet to start. ``HAS_UNTIL`` is
 also set if a scope selects the events that end a run. ``NEEDED`` is the start in ``names`` of the attributes that an
 event needs to end a run at once. With a cap, ``COUNT`` and ``WITHIN`` are the cap's.
+"""
+
+COMPLETE_FROM = STORED_RULE_COLUMNS
+"""The time from which a subscription has seen every partition, if an edit split a backlog, or else `NEVER`.
+
+No silence, lapse or ``for`` counts from earlier. Snapshots store this column as an optional array.
 """
 
 OVER_WHOLE, OVER_FRACTION, KEEPS_WINDOW, IGNORED = DIRECTION, AMOUNT, IS_PERCENTAGE, UNRELATED

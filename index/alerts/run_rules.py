@@ -21,6 +21,7 @@ from tocsin.index.alerts.storage import (
     empty_blob,
     has_current_rules,
     has_expired,
+    lapse_of,
     link_run,
     store_text,
     time_lapse,
@@ -83,14 +84,14 @@ def has_lapsed(groups: Groups, event: Int, entry: Int, tables: Tables) -> Bool:
     """Return whether a run's deadline precedes an event, although the clock has not reached it."""
     if not tables.entries[entry, at.FLAGS] & at.IS_LAPSING:
         return False
-    return earliest_arrival(groups, event, entry, tables) >= tables.waits[entry, at.LAPSES]
+    return earliest_arrival(groups, event, entry, tables) >= lapse_of(entry, tables)
 
 
 @kernel
 def lapse(group: Int, entry: Int, tables: Tables) -> None:
     """End a run whose deadline has passed."""
     entries, rules = tables.entries, tables.rules
-    slot, deadline = entries[entry, at.SLOT], tables.waits[entry, at.LAPSES]
+    slot, deadline = entries[entry, at.SLOT], lapse_of(entry, tables)
     is_reported = rules[slot, at.RESOLVED] and rules[slot, at.IS_LIVE] and deadline <= rules[slot, at.NOT_AFTER]
     if is_reported and entries[entry, at.FLAGS] & at.HAS_NOTIFIED:
         emit(group, entry, at.LAPSED, 0, entries[entry, at.BLOB], tables)

@@ -21,6 +21,7 @@ from tocsin.index.alerts.edits import (
     affects_entries,
     expected_keys,
     limit_deadlines,
+    note_gap,
     postpone_deadlines,
     revise_entries,
 )
@@ -63,12 +64,14 @@ class AlertState:
     ----------
     waiting_from
         The earliest place in the log of the events that have yet to be passed to `process`, if any precede an edit.
+    read_until
+        The latest time that any partition has been read to while others are behind it, or else ``NEVER``.
     last_evicted
         The ids of the subscriptions that lost keys in the latest eviction, from the most keys down.
     """
 
     def __init__(self, memory_bytes: int = DEFAULT_MEMORY_BYTES, grace: int = DEFAULT_GRACE) -> None:
-        self.waiting_from = at.NOWHERE
+        self.waiting_from, self.read_until = at.NOWHERE, at.NEVER
         self.last_evicted: list[bytes] = []
         self._recipients = Recipients()
         self._names = NameTable()
@@ -193,6 +196,7 @@ class AlertState:
     def restricted_to(self, ids: Iterable[bytes], since: int) -> Iterator[None]:
         """Let `process` apply events to these subscriptions alone. Afterwards they ignore those before ``since``."""
         slots, starts = [self._slots[id_] for id_ in ids], self._tables.rules[:, at.SINCE].copy()
+        note_gap(self._tables, slots, self.read_until)
         self._tables.rules[:, at.SINCE] = at.NOWHERE
         self._tables.rules[slots, at.SINCE] = starts[slots]
         starts[slots] = np.maximum(starts[slots], since)
@@ -321,12 +325,14 @@ class AlertState:
         rules[np.ix_(list(versions), DEFINED_COLUMNS)] = [defined_row(new) for _, new in versions.values()]
         if added := {slot: new.id for slot, (old, new) in versions.items() if old is None}:
             rules[list(added), at.ID_HASH] = id_hashes(ByteRows.of(list(added.values()))).view(np.int64)
-            rules[list(added), at.SINCE] = since
+            rules[list(added), at.SINCE], rules[list(added), at.COMPLETE_FROM] = since, self.read_until
         for slot, (old, new) in versions.items():
             self._definitions[slot], options = _with_shared_policy(new), compile_policy(new.policy).options
             is_resumed = old is not None and old.paused and not new.paused
             if new.paused or is_resumed:
                 rules[slot, at.SINCE] = at.NOWHERE if new.paused else since
+            if is_resumed:
+                note_gap(self._tables, [slot], self.read_until)
             if options.expect or (is_resumed and options.silence):
                 rules[slot, at.IS_STARTING], self._has_unstarted = at.AT_NEXT_TIME, True
                 rules[slot, at.IS_RESUMING] |= is_resumed

@@ -6,6 +6,7 @@ from tocsin.index.alerts import layout as at
 from tocsin.index.alerts.layout import BLOB_HEADER, NEVER, NONE, Tables
 from tocsin.index.primitives.jit.annotations import Bool, Int, Int32s, Int64s, UInt8s
 from tocsin.index.primitives.jit.kernel import inlined, kernel
+from tocsin.schemas.alerts import LAPSE
 
 
 @kernel
@@ -164,10 +165,16 @@ def emit(group: Int, entry: Int, status: Int, score: Int, blob: Int, tables: Tab
 
 @inlined
 def deadline_of(entry: Int, tables: Tables) -> Int:
-    """Return the deadline of an `ARMED` entry. No wait begins before the validity period."""
+    """Return the deadline of an `ARMED` entry. No wait begins before the validity period or `COMPLETE_FROM`."""
     slot, deadline = tables.entries[entry, at.SLOT], tables.entries[entry, at.DEADLINE]
-    earliest = tables.rules[slot, at.NOT_BEFORE] + tables.rules[slot, at.SILENCE]
-    return max(deadline, earliest) if has_current_rules(tables) else deadline
+    start = max(tables.rules[slot, at.NOT_BEFORE], tables.rules[slot, at.COMPLETE_FROM])
+    return max(deadline, start + tables.rules[slot, at.SILENCE]) if has_current_rules(tables) else deadline
+
+
+@inlined
+def lapse_of(entry: Int, tables: Tables) -> Int:
+    """Return the deadline of a run that `IS_LAPSING`."""
+    return max(tables.waits[entry, at.LAPSES], tables.rules[tables.entries[entry, at.SLOT], at.COMPLETE_FROM] + LAPSE)
 
 
 @kernel

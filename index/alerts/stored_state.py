@@ -36,17 +36,19 @@ class StoredState(NamedTuple):
 def encode_state(state: StoredState) -> dict[str, npt.NDArray[Any]]:
     """Return a state as flat arrays, which share memory with its tables."""
     tables, keys = state.tables, state.tables.counters[at.ENTRIES]
-    slots = state.definitions, state.free, state.removed
+    slots, rules = (state.definitions, state.free, state.removed), tables.rules[: len(state.definitions)]
     arrays: dict[str, npt.NDArray[Any]] = {
         "format": np.array([at.FORMAT], np.int64),
         "counters": tables.counters[: at.STORED_COUNTERS],
-        "rules": tables.rules[: len(state.definitions)].ravel(),
+        "rules": rules[:, : at.STORED_RULE_COLUMNS].ravel(),
         "entries": tables.entries[:keys].ravel(),
         "arena": tables.arena[: tables.counters[at.WORDS]],
         "definitions": np.frombuffer(msgspec.msgpack.encode(slots), np.uint8),
     }
     if len(waiting := find_waits(tables, np.arange(keys), tables.entries[:keys, at.SLOT])):
         arrays["waits"] = np.column_stack([waiting, tables.waits[waiting]]).ravel()
+    if (rules[:, at.COMPLETE_FROM] > 0).any():
+        arrays["complete_from"] = rules[:, at.COMPLETE_FROM].copy()
     if state.recipients:
         arrays["recipients"] = np.frombuffer(msgspec.msgpack.encode(dict(state.recipients)), np.uint8)
         arrays["places"] = tables.places[:keys]
@@ -65,7 +67,7 @@ def decode_state(arrays: Mapping[str, Any]) -> StoredState:
     if not is_first_format:
         check_format(arrays["format"])
     expected = _ARRAYS | _RECIPIENT_ARRAYS if "recipients" in arrays else _ARRAYS
-    if different := sorted((arrays.keys() - {"format", "waits"}) ^ expected):
+    if different := sorted((arrays.keys() - {"format", "waits", "complete_from"}) ^ expected):
         raise _unknown_state(f"differs in the array {different[0]!r:.40} from those that this release writes")
     counters, rules, entries, arena = (
         np.frombuffer(arrays[name], "<i8") for name in ("counters", "rules", "entries", "arena")
@@ -82,7 +84,10 @@ def decode_state(arrays: Mapping[str, Any]) -> StoredState:
     if (version := counters[at.RULES]) > at.CURRENT_RULES:
         raise _unknown_state(f"has version {version} of the rules, and this release knows up to {at.CURRENT_RULES}")
     counters = np.pad(counters, (0, at.COUNTERS - at.STORED_COUNTERS))
-    tables = allocate(rules.reshape(-1, at.RULE_COLUMNS).copy(), counters)
+    rules = np.pad(rules.reshape(-1, at.STORED_RULE_COLUMNS), ((0, 0), (0, 1)), constant_values=at.NEVER)
+    if "complete_from" in arrays:
+        rules[:, at.COMPLETE_FROM] = np.frombuffer(arrays["complete_from"], "<i8")
+    tables = allocate(rules, counters)
     tables.entries[: tables.counters[at.ENTRIES]] = entries.reshape(-1, at.ENTRY_COLUMNS)
     tables.arena[: len(arena)] = arena
     waits = np.frombuffer(arrays.get("waits", b""), "<i8").reshape(-1, 1 + at.WAIT_COLUMNS)

@@ -86,7 +86,7 @@ def _upgrade_groups(event: _OldEvent) -> list[Group]:
 
 
 def _upgrade_rules(old: Int64s, definitions: Sequence[Definition | None]) -> Int64s:
-    rules = np.zeros((len(old), at.RULE_COLUMNS), np.int64)
+    rules = np.zeros((len(old), at.STORED_RULE_COLUMNS), np.int64)
     rules[:, [at.KEYS, at.ALERTS, at.SUPPRESSED, at.EVICTED]] = old[:, _OLD_STATISTICS]
     rules[:, at.SINCE] = at.NOWHERE
     if live := {slot: definition for slot, definition in enumerate(definitions) if definition is not None}:

@@ -9,7 +9,8 @@ A *round* is the messages up to the next marker. At the marker:
 
 A version of a policy gets no more matches after an edit. If the new version cannot take the waiting ones over, the old
 one judges them first, whatever the watermark. They keep waiting for all other policies. Matches that it does take over
-keep their topic and labels; see `tocsin.index.alerts.recipients`.
+keep their topic and labels; see `tocsin.index.alerts.recipients`. A version that ends or begins during a backlog sees
+only a part of it, so it reports nothing that an event of the other part could refute.
 
 The rounds of release 0.2.0 have no watermark, and run under the rules of that release.
 """
@@ -27,7 +28,7 @@ from tocsin.index.alerts import columns as col
 from tocsin.index.alerts.batch import AlertBatch
 from tocsin.index.alerts.definitions import Definition, can_judge_for, keeps_state, observes_keys
 from tocsin.index.alerts.firings import Firings
-from tocsin.index.alerts.layout import FIRST_RULES, NEVER
+from tocsin.index.alerts.layout import FIRST_RULES, LAG_RULES, NEVER
 from tocsin.index.alerts.state import AlertState
 from tocsin.index.alerts.upgrade import upgrade_events
 from tocsin.stream.alerts.timeline import Timeline
@@ -41,12 +42,13 @@ from tocsin.stream.records.record_times import MAX_WRONG, WINDOW
 class Progress(msgspec.Struct, array_like=True, forbid_unknown_fields=True):
     """By topic and partition, the offset and the time that the log has reached; and each stream's recent times.
 
-    Snapshots store it.
+    ``has_backlog`` tells whether the last marker had unread partitions. Snapshots store it all.
     """
 
     offsets: dict[str, Offsets] = {}
     times: dict[str, dict[int, int]] = {}
     timelines: dict[Stream, Timeline] = {}
+    has_backlog: bool = False
 
 
 class LogReplay:
@@ -137,6 +139,7 @@ class LogReplay:
                 removed, self._listed = sorted(set(self.state.ids()) - self._listed), None
         self.state.set_rules(changes.rules)
         self.state.waiting_from = self.waiting.first_logged
+        self.state.read_until = min(self._find_read_until(), now) if changes.rules >= LAG_RULES else NEVER
         if changes.judges_waiting and self.waiting.size:
             versions = dict.fromkeys(removed) | {new.id: new for new in changes.changed}
             yield from self._judge_waiting(offset, versions)
@@ -147,6 +150,12 @@ class LogReplay:
             self._skipped_at = None
         self.state.start_deadlines(now)
         self.last_change = changes.number
+
+    def _find_read_until(self) -> int:
+        """Return the time of the partition that is furthest ahead, if others can be behind it."""
+        if not self.progress.has_backlog or sum(map(len, self.progress.offsets.values())) < 2:
+            return NEVER
+        return max((timeline.latest for timeline in self.progress.timelines.values()), default=NEVER)
 
     def _judge_waiting(self, offset: int, versions: dict[bytes, Definition | None]) -> Iterator[Firings]:
         """Pass the waiting events through those subscriptions whose new version would ignore or misjudge them."""
@@ -205,6 +214,7 @@ class LogReplay:
         yield from self._release(watermark)
         yield from state.advance(marker.clock)
         self.progress.offsets |= marker.offsets
+        self.progress.has_backlog = bool(marker.unread)
         self.rounds += 1
 
     def _release(self, watermark: int) -> Iterator[Firings]:

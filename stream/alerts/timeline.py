@@ -50,6 +50,11 @@ class Timeline(msgspec.Struct, array_like=True, forbid_unknown_fields=True):
     medians: list[tuple[int, int]] = []
     passed: int = NEVER
 
+    @property
+    def latest(self) -> int:
+        """No right time so far is later."""
+        return int(np.frombuffer(self.window, "<i8").max(initial=NEVER))
+
     def add(self, times: RecordTimes, grace: int) -> Bounds:
         """Append records. A median that goes back by no more than ``grace`` is no disorder."""
         size, start, before = record_times.WINDOW, self.records, self.reached

@@ -7,6 +7,7 @@ from tests.support.stream.local_log import LocalLog
 from tocsin.stream.records.alert_log import CHANGES_KEY
 
 RUN = {"filter": "x = 1", "alert": {"per": "k", "on_change": True, "resolved": True}}
+QUIET = {"filter": "x = 1", "alert": {"per": "k", "silence": "90s"}}
 LIMIT = {"filter": "x = 1", "alert": {"per": "k", "sum": "amount", "over": 1000, "within": "1h"}}
 
 
@@ -95,12 +96,63 @@ def test_another_validity_that_covers_the_same_events_keeps_the_order_of_time(en
 
 
 def test_an_edit_that_ignores_no_match_keeps_the_order_of_time(tmp_path):
-    quiet = {"filter": "x = 1", "alert": {"per": "k", "silence": "90s"}}
-    log = in_backlog(tmp_path, {"s": quiet}, {"x": 1}, {}, {"x": 1})
+    log = in_backlog(tmp_path, {"s": QUIET}, {"x": 1}, {}, {"x": 1})
     log.publish(1, {"x": 1, "k": "a"}, 6 * MINUTE)
-    log.subscribe({"s": with_options(quiet, expect=[{"k": "b"}]) | {"labels": {"new": "label"}}}, now=8 * MINUTE)
+    log.subscribe({"s": with_options(QUIET, expect=[{"k": "b"}]) | {"labels": {"new": "label"}}}, now=8 * MINUTE)
     log.batch()
     assert log.alerts == [], "without the match in the other partition, the key would have been silent"
+
+
+ABSENCES = {  # the subscription, the events at minutes 5 and 15, and those between them in the other partition
+    "silence": (QUIET, [{"x": 1}, {"x": 1}], {"x": 1}),
+    "for": (with_options(RUN, **{"for": "90s"}), [{"x": 1}, {"x": 1}], {"x": 0}),
+    "lapse": (RUN, [{}, {"x": 1}], {"x": 1}),
+}
+
+
+def publish_both_parts(log, kind):
+    """Let partition 0 alone suggest that nothing happened for ten minutes."""
+    _, ends, between = ABSENCES[kind]
+    for minute, event in zip((4, 5, 15), [{"x": 1}, *ends], strict=True):
+        log.publish(0, {"k": "a"} | event, minute * MINUTE)
+    for second in range(4 * 60 + 30, 16 * 60, 60):
+        log.publish(1, {"k": "a"} | between, second * 1_000_000)
+
+
+@pytest.mark.parametrize("kind", ABSENCES)
+@pytest.mark.parametrize("edit", [{"paused": True}, {"scope": "k exists"}, None], ids=["pause", "reset", "removal"])
+def test_a_version_that_ends_in_a_backlog_reports_nothing_that_the_unread_part_refutes(kind, edit, tmp_path):
+    log, subscription = LocalLog(tmp_path), ABSENCES[kind][0]
+    log.subscribe({"s": subscription})
+    publish_both_parts(log, kind)
+    log.batch([3, 0])
+    log.subscribe({"s": edit and subscription | edit}, now=60 * MINUTE)
+    assert log.statuses() == [("s", "firing", 0)] * (kind == "lapse")
+
+
+@pytest.mark.parametrize("kind", ABSENCES)
+@pytest.mark.parametrize("before", [{"paused": True}, {"scope": "k exists"}, None], ids=["resumed", "reset", "new"])
+def test_a_version_that_begins_in_a_backlog_reports_nothing_that_the_read_part_refutes(kind, before, tmp_path):
+    log, subscription = LocalLog(tmp_path), ABSENCES[kind][0]
+    log.subscribe({"s": before and subscription | before, "other": LIMIT})
+    publish_both_parts(log, kind)
+    log.batch([0, len(log.events[1])])
+    log.restart(now=60 * MINUTE)
+    log.subscribe({"s": subscription}, now=60 * MINUTE)
+    log.restart(now=60 * MINUTE)
+    earlier = len(log.alerts)
+    log.batch(clock=16 * MINUTE, now=60 * MINUTE)
+    assert log.statuses()[earlier:] == [("s", "firing", 0)] * (kind == "lapse")
+
+
+def test_a_silence_that_outlasts_the_split_part_is_reported(tmp_path):
+    log = in_backlog(tmp_path, {"other": LIMIT}, {}, {}, {})
+    log.publish(1, {"x": 1, "k": "a"}, MINUTE)
+    log.subscribe({"s": QUIET}, now=60 * MINUTE)
+    log.batch(clock=8 * MINUTE, now=60 * MINUTE)
+    assert log.alerts == []
+    log.batch(clock=9 * MINUTE, now=60 * MINUTE)
+    assert log.statuses() == [("s", "silent", 1)]
 
 
 def test_an_edit_in_the_log_of_release_0_4_0_still_discards_them(tmp_path):
