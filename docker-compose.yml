@@ -35,7 +35,7 @@ services:
     build:
       context: .
       dockerfile: deploy/Dockerfile
-    image: tocsin:0.9.0
+    image: tocsin:0.10.0
     command: ["--config", "/etc/tocsin.toml", "topics"]
     volumes:
       - ./deploy/tocsin.toml:/etc/tocsin.toml:ro
@@ -44,7 +44,7 @@ services:
         condition: service_healthy
 
   job:
-    image: tocsin:0.9.0
+    image: tocsin:0.10.0
     pull_policy: never
     command: ["--config", "/etc/tocsin.toml", "run"]
     # The server reads this name from the job's lock file.
@@ -70,7 +70,7 @@ services:
 
   # The HTTP API and the console. It exits without a token; see deploy/README.md.
   server:
-    image: tocsin:0.9.0
+    image: tocsin:0.10.0
     pull_policy: never
     command: ["--config", "/etc/tocsin.toml", "serve", "--host", "0.0.0.0", "--allow-host", "server"]
     environment:

@@ -1,4 +1,4 @@
-# The job and the command line in one image: docker build -f deploy/Dockerfile -t tocsin:0.9.0 .
+# The job and the command line in one image: docker build -f deploy/Dockerfile -t tocsin:0.10.0 .
 FROM python:3.11.13-slim-bookworm AS dependencies
 
 RUN apt-get update \

@@ -31,7 +31,7 @@ spec:
           type: RuntimeDefault
       containers:
         - name: job
-          image: tocsin:0.9.0
+          image: tocsin:0.10.0
           args: [run]
           env:
             # A variable, so that "kubectl exec tocsin-0 -- tocsin status" finds the settings too.
@@ -70,7 +70,7 @@ spec:
             - {name: kafka, mountPath: /etc/tocsin-kafka, readOnly: true}
         # The HTTP API and the console. They are in the job's pod because they read its volume.
         - name: server
-          image: tocsin:0.9.0
+          image: tocsin:0.10.0
           args: [serve, --host, 0.0.0.0, --allow-host, tocsin]
           env:
             - name: TOCSIN_CONFIG

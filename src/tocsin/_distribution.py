@@ -1,6 +1,6 @@
 """The release number, and which of the two distributions of these sources is installed."""
 
-VERSION = "0.9.0"
+VERSION = "0.10.0"
 
 
 def install_command(extra: str) -> str:
