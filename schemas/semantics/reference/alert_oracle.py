@@ -51,6 +51,7 @@ class _Subscriber:
     """A subscription with its state. ``is_starting`` and ``is_resuming`` last until the next time is given.
 
     ``sent`` has the times of the newest alerts under a cap, until the clock reaches ``sent_expires``.
+    It may have missed events before ``complete_from``.
     """
 
     subscription: Subscription
@@ -62,14 +63,18 @@ class _Subscriber:
     recipients: dict[tuple[Key, AlertStatus], Subscription] = field(default_factory=dict)
     sent: list[float] = field(default_factory=list)
     sent_expires: float = -math.inf
+    complete_from: float = -math.inf
     late: int = 0
     late_before: int = 0
     unrelated: int = 0
     ignored: int = 0
 
     def deadline(self, entry: KeyState) -> float:
-        start = self.subscription.not_before
-        return entry.deadline if start is None else max(entry.deadline, start + self.policy.silence)
+        start = -math.inf if self.subscription.not_before is None else self.subscription.not_before
+        return max(entry.deadline, max(start, self.complete_from) + self.policy.silence)
+
+    def lapse(self, entry: KeyState) -> float:
+        return max(entry.deadline, self.complete_from + LAPSE)
 
     def expected_keys(self) -> list[Key]:
         return [tuple(map(value_set, key.values())) for key in self.policy.expected_keys]
@@ -112,6 +117,11 @@ class AlertOracle:
     def remove(self, id_: str) -> None:
         """Remove a subscription and its state, if it exists."""
         self._subscribers.pop(id_, None)
+
+    def note_gap(self, id_: str, time: int) -> None:
+        """Let no silence, lapse or ``for`` count from before a time, as after an edit during a backlog."""
+        own = self._subscribers[id_]
+        own.complete_from = max(own.complete_from, time)
 
     def start_deadlines(self, time: int) -> None:
         """Start the deadlines of new expected keys and of resumed subscriptions. Each later time does so too."""
@@ -159,8 +169,8 @@ class AlertOracle:
         for own in self._subscribers.values():
             end = own.subscription.not_after
             for key, entry in list(own.entries.items()):
-                if entry.is_lapsing and entry.deadline <= self.clock:
-                    due += [(entry.deadline, alert) for alert in self._lapse(own, key, entry)]
+                if entry.is_lapsing and own.lapse(entry) <= self.clock:
+                    due += [(own.lapse(entry), alert) for alert in self._lapse(own, key, entry)]
                 deadline = own.deadline(entry)
                 if entry.pending_silence is not None and deadline <= self.clock and not own.subscription.paused:
                     if end is None or deadline <= end:
@@ -232,13 +242,17 @@ class AlertOracle:
             return
         if (policy.sum or policy.keep_window) and self._precedes_window(own, entry, time):
             return
-        if self._has_lapsed(entry, given):
+        if self._has_lapsed(own, entry, given):
             yield from self._lapse(own, key, entry)
         entry.is_lapsing = False
         alert = OracleAlert(subscription.id, "firing", key, points, origin)
         if policy.silence:
             yield from self._break_silence(own, entry, alert, given)
-        elif is_due(policy, entry, values, time) and not cools_down(policy, entry, time) and self._admit(own, time):
+        elif (
+            is_due(policy, entry, values, time, own.complete_from)
+            and not cools_down(policy, entry, time)
+            and self._admit(own, time)
+        ):
             own.recipients[key, "firing"] = subscription
             reference = None if entry.reference is None else value_set(entry.reference)
             yield alert._replace(reference=reference, total=sum(entry.amounts.values()) * UNIT if policy.sum else None)
@@ -281,7 +295,7 @@ class AlertOracle:
         if self._is_late(own, entry, given.value):
             return
         needed = needed_attributes(own.subscription.expression) if own.until is None else set()
-        if self._has_lapsed(entry, given):
+        if self._has_lapsed(own, entry, given):
             yield from self._lapse(own, end.key, entry)
         elif all(has_attribute(event, name) for name in needed):
             self._touch(own.policy, entry, given.value)
@@ -291,14 +305,14 @@ class AlertOracle:
             entry.deadline = max(entry.deadline, self._note_arrival(entry, given) + LAPSE)
             entry.expires = max(entry.expires, entry.deadline + own.policy.longest + RETENTION)
 
-    def _has_lapsed(self, entry: KeyState, time: KeyTime) -> bool:
-        return entry.is_lapsing and self._earliest_arrival(entry, time) >= entry.deadline
+    def _has_lapsed(self, own: _Subscriber, entry: KeyState, time: KeyTime) -> bool:
+        return entry.is_lapsing and self._earliest_arrival(entry, time) >= own.lapse(entry)
 
     def _lapse(self, own: _Subscriber, key: Key, entry: KeyState) -> list[OracleAlert]:
         own.unrelated += 1
         alerts = _close_run(own, entry, OracleAlert(own.subscription.id, "resolved", key, 0, None))
         end = own.subscription.not_after
-        return alerts if end is None or entry.deadline <= end else []
+        return alerts if end is None or own.lapse(entry) <= end else []
 
     def _earliest_arrival(self, entry: KeyState, time: KeyTime) -> float:
         """Return the moment of the clock before which an event cannot have been sent, judging by its key's lag."""
