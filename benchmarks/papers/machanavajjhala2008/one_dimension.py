@@ -8,10 +8,10 @@ from benchmarks.papers.figure import Claim, Figure, Line, Published
 from benchmarks.papers.machanavajjhala2008.timing import time_indexes
 from benchmarks.papers.machanavajjhala2008.workload import BRANCHING, PAPER, QUERIES, ZipfRanges, count_hits
 from benchmarks.papers.sweep import sized
+from benchmarks.support.interval_indexes.scored_index import ScoredIndex
+from benchmarks.support.interval_indexes.unranked import UnrankedIndex
 from benchmarks.support.timing import processor
 from tocsin.index.engines.ranked.indexes.forest import KINDS
-from tocsin.index.engines.ranked.indexes.scored_index import ScoredIndex
-from tocsin.index.engines.ranked.indexes.unranked import UnrankedIndex
 from tocsin.index.primitives.jit.annotations import Int32s
 
 SIZES = (100_000, 200_000, 500_000, 1_000_000)

@@ -1,4 +1,4 @@
-"""Builds the interval tree that the scored interval tree, the IR-tree and the unranked baseline share (section 2.1.1).
+"""Builds the interval tree that the scored interval tree and the IR-tree share (section 2.1.1).
 
 Each node has a split position and stores the intervals that contain it. Intervals entirely to its left or right go to
 the children. The split is the median of the intervals' midpoints, so no node is empty and a child has at most half of

@@ -8,8 +8,8 @@ from hypothesis import settings
 from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, initialize, invariant, precondition, rule
 
-from tocsin.index.engines.ranked.indexes.b_tree import CHILD, HIGH, LOW, NO_NODE
-from tocsin.index.engines.ranked.indexes.dynamic_ir_tree import DynamicIRTree
+from benchmarks.support.interval_indexes.b_tree import CHILD, HIGH, LOW, NO_NODE
+from benchmarks.support.interval_indexes.dynamic_ir_tree import DynamicIRTree
 from tocsin.schemas.values import INT64_MAX
 
 POSITIONS = st.integers(0, 31) | st.sampled_from((2**53, INT64_MAX - 1, INT64_MAX))

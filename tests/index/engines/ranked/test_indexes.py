@@ -7,13 +7,13 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
+from benchmarks.support.interval_indexes.scored_index import ScoredIndex
+from benchmarks.support.interval_indexes.unranked import UnrankedIndex
 from tocsin.index.engines.ranked.indexes.forest import KINDS, narrow
 from tocsin.index.engines.ranked.indexes.interval_tree import build_interval_tree
 from tocsin.index.engines.ranked.indexes.layout import Intervals
-from tocsin.index.engines.ranked.indexes.scored_index import ScoredIndex
 from tocsin.index.engines.ranked.indexes.segment_tree import build_segment_tree
 from tocsin.index.engines.ranked.indexes.sopt import build_arrangement, build_constraint_graph
-from tocsin.index.engines.ranked.indexes.unranked import UnrankedIndex
 from tocsin.schemas.errors import TocsinError
 
 PAIRS = st.lists(st.tuples(st.integers(0, 30), st.integers(0, 30)).map(sorted), max_size=40)

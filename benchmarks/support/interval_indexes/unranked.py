@@ -8,9 +8,9 @@ from __future__ import annotations
 
 import numpy as np
 
+from benchmarks.support.interval_indexes.scored_index import allocate_ranks
 from tocsin.index.engines.ranked.indexes.interval_tree import build_interval_tree
 from tocsin.index.engines.ranked.indexes.layout import LEFT, RIGHT, SPLIT, Intervals
-from tocsin.index.engines.ranked.indexes.scored_index import allocate_ranks
 from tocsin.index.primitives.columns.lower_bound import lower_bound
 from tocsin.index.primitives.columns.slices import starts_of
 from tocsin.index.primitives.jit.annotations import Int, Int32s, Int64s
@@ -18,7 +18,7 @@ from tocsin.index.primitives.jit.kernel import kernel
 
 
 class UnrankedIndex:
-    """An immutable interval tree with the queries of `tocsin.index.engines.ranked.indexes.scored_index.ScoredIndex`."""
+    """An immutable interval tree with the queries of `benchmarks.support.interval_indexes.scored_index.ScoredIndex`."""
 
     def __init__(self, intervals: Intervals) -> None:
         lengths, entries, nodes = build_interval_tree(intervals)

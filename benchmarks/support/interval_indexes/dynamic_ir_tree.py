@@ -16,8 +16,8 @@ from collections.abc import Iterator
 
 import numpy as np
 
-from tocsin.index.engines.ranked.indexes import b_tree
-from tocsin.index.engines.ranked.indexes.b_tree import CHILD, MAX_HEIGHT, NO_NODE, NodePool
+from benchmarks.support.interval_indexes import b_tree
+from benchmarks.support.interval_indexes.b_tree import CHILD, MAX_HEIGHT, NO_NODE, NodePool
 from tocsin.index.primitives.jit.annotations import Int
 from tocsin.index.primitives.jit.prepared import prepared
 from tocsin.schemas.values import INT64_MAX, INT64_MIN
