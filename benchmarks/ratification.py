@@ -22,13 +22,13 @@ import numpy as np
 import pyarrow as pa
 
 from benchmarks.support.command import amount, count, count_or_none, parser, run
+from benchmarks.workloads.event_json import encode_event
 from benchmarks.workloads.registry import WORKLOADS, workload
 from tocsin.index.engines.block.engine import BlockEngine
 from tocsin.index.search.merged_matches import MergedMatches
 from tocsin.index.search.reader import Snapshot
 from tocsin.index.segments.segment import write_segment
 from tocsin.index.updates.writer import IndexWriter
-from tocsin.schemas.codecs.json_event import encode_event
 from tocsin.stream.records.decoding import Decoding
 from tocsin.stream.tasks import rows
 from tocsin.stream.tasks.match_task import MatchTask

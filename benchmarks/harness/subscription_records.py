@@ -9,7 +9,7 @@ from itertools import islice, pairwise
 import msgspec
 
 from benchmarks.workloads.ads import Ads
-from tocsin.schemas.codecs.json_event import encode_event
+from benchmarks.workloads.event_json import encode_event
 from tocsin.schemas.codecs.wire_expression import encode_expression
 from tocsin.schemas.expression import In, NotIn
 from tocsin.schemas.filters.printer import format_filter

@@ -14,7 +14,7 @@ from benchmarks.harness.subscription_records import SLICE, records
 from benchmarks.throughput import datasets, sigma_hq
 from benchmarks.throughput.detection import EVENTS, DetectionModel
 from benchmarks.workloads.ads import Ads
-from tocsin.schemas.codecs.json_event import encode_event
+from benchmarks.workloads.event_json import encode_event
 from tocsin.stream.apps.demo.flights import flight_events
 
 SEED = 1

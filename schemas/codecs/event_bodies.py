@@ -15,7 +15,7 @@ import msgspec
 from tocsin.schemas.codecs.scalars import MAX_DECIMAL_BYTES, date_value, is_in_time_range
 from tocsin.schemas.errors import ValidationError
 from tocsin.schemas.functions.instants import DAY
-from tocsin.schemas.records import Document, Event
+from tocsin.schemas.records import Document
 
 Result = TypeVar("Result")
 
@@ -33,11 +33,6 @@ class BinarySource:
     def __call__(self) -> Document:
         """Return the document."""
         return self.document
-
-
-def encode_record(event: Event) -> bytes:
-    """Encode the record of an event, with its nesting, order, repeats, nulls and digits."""
-    return encode_exactly(event.source.read_exactly if isinstance(event.source, BinarySource) else event.document)
 
 
 def encode_exactly(read: Callable[[], Any]) -> bytes:

@@ -9,7 +9,7 @@ from typing import Any, Final
 from tocsin.schemas.codecs.event_parts import TOP_LIMIT, event_top
 from tocsin.schemas.errors import TocsinError, ValidationError
 from tocsin.schemas.limits import describe_value
-from tocsin.schemas.records import NO_RANKING, Event, Ranking
+from tocsin.schemas.records import NO_RANKING, Ranking
 
 Seed = int | str
 
@@ -27,14 +27,6 @@ def read_top(top: Any, path: str) -> tuple[int | None, Ranking]:
             )
     limit = event_top(top.get("limit"), f"{path}.limit")
     return limit, to_ranking(top.get("group_by"), top.get("group_limit"), top.get("seed"), path)
-
-
-def format_top(event: Event) -> int | dict[str, Any] | None:
-    """Return the inverse of `read_top`."""
-    if not event.ranking:
-        return event.top
-    values = event.top, event.ranking.group_by, event.ranking.group_limit, event.ranking.seed
-    return {name: value for name, value in zip(_FIELDS, values, strict=True) if value is not None}
 
 
 def to_ranking(group_by: Any, group_limit: Any, seed: Any, path: str = "") -> Ranking:

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import math
-import re
 import sys
 from collections.abc import Mapping, Sequence
 from typing import Any
@@ -18,7 +17,6 @@ MAX_EVENT_DEPTH = 300
 """The maximum nesting depth of an event, regardless of ``limits.depth``. The traversal is recursive."""
 
 _LONG_LIST = 1_000
-_LARGE_INTEGER = re.compile(r"-?[0-9]{19,400}")
 
 
 def flatten(record: Mapping[str, Any], limits: Limits) -> dict[str, tuple[Value, ...]]:
@@ -94,17 +92,6 @@ def finite_value(number: float) -> float | None:
     if math.isfinite(number):
         return number
     return None if math.isnan(number) else math.copysign(sys.float_info.max, number)
-
-
-def restore_integer(values: tuple[Value, ...]) -> int | tuple[Value, ...]:
-    """Return the large integer that an attribute's values stand for, or else the values."""
-    match values:
-        case (str(digits), float(nearest)) if _LARGE_INTEGER.fullmatch(digits) and widen(int(digits)) == [
-            digits,
-            nearest,
-        ]:
-            return int(digits)
-    return values
 
 
 def _check_first_character(name: str) -> None:

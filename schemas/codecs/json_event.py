@@ -1,8 +1,7 @@
-"""JSON encoding and decoding of events, including the reserved fields ``$weights`` and ``$top``."""
+"""JSON decoding of events, including the reserved fields ``$weights`` and ``$top``."""
 
 from __future__ import annotations
 
-import math
 from collections.abc import Callable, Mapping
 from contextlib import suppress
 from typing import Any
@@ -10,8 +9,8 @@ from typing import Any
 import msgspec
 
 from tocsin.schemas.codecs.event_parts import event_time, event_weight, event_weights, fill_default_weights
-from tocsin.schemas.codecs.event_ranking import format_top, read_top
-from tocsin.schemas.codecs.flatten import flatten_event, restore_integer
+from tocsin.schemas.codecs.event_ranking import read_top
+from tocsin.schemas.codecs.flatten import flatten_event
 from tocsin.schemas.codecs.json_repair import repair_json
 from tocsin.schemas.codecs.json_syntax import parse
 from tocsin.schemas.codecs.registry.framing import has_prefix, json_body
@@ -28,7 +27,6 @@ _MAX_PREFIX = 256
 
 Flatten = Callable[[dict[str, Any], Limits], tuple[dict[str, tuple[Value, ...]], dict[str, Any]]]
 
-_encode = msgspec.json.Encoder().encode
 _check_syntax = msgspec.json.Decoder(msgspec.Raw).decode
 
 
@@ -109,23 +107,6 @@ def standard_json(value: bytes) -> bytes:
     except msgspec.DecodeError:
         return standard_json(json_body(value, "event")) if has_prefix(value) else repair_json(value)
     return value
-
-
-def encode_event(event: Event) -> bytes:
-    """Encode an event as a flat JSON object with dotted names, ``$weights`` and ``$top``. The time is not encoded.
-
-    This is the inverse of `decode_event`, except that NaN and infinities become null.
-    """
-    members: dict[str, Any] = {
-        name: values[0] if len(values) == 1 else restore_integer(values) for name, values in event.attributes.items()
-    }
-    if event.weights:
-        members[WEIGHTS] = {
-            name: _weights_member(event.attributes[name], weights) for name, weights in event.weights.items()
-        }
-    if (top := format_top(event)) is not None:
-        members[TOP] = top
-    return _encode(members)
 
 
 def record_too_large(size: int, limits: Limits) -> ValidationError:
@@ -209,20 +190,3 @@ def _parse_weight_key(text: str) -> Value | None:
     except (msgspec.DecodeError, RecursionError):
         return None
     return value if isinstance(value, str | bool | int | float) else None
-
-
-def _weights_member(values: tuple[Value, ...], weights: tuple[float, ...]) -> float | dict[str, float]:
-    if len(set(weights)) == 1:
-        return weights[0]
-    return {
-        _format_weight_key(value): weight
-        for value, weight in zip(values, weights, strict=True)
-        if not (isinstance(value, float) and not math.isfinite(value))
-    }
-
-
-def _format_weight_key(value: Value) -> str:
-    """Return the ``$weights`` key for a value. A string is left unquoted unless it would parse as a JSON scalar."""
-    if isinstance(value, str) and _parse_weight_key(value) is None:
-        return value
-    return _encode(value).decode()

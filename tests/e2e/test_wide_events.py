@@ -8,7 +8,7 @@ import pytest
 from benchmarks.formats.encodings import ENCODINGS, serving_schemas
 from benchmarks.workloads.change_events import change_events
 from tests.e2e.harness import running_job
-from tocsin.schemas.codecs.event_bodies import encode_record
+from tests.support.schemas.event_bodies import encode_record
 from tocsin.stream.records.decoding import Decoding, event_decoder
 
 SUBSCRIPTIONS = {

@@ -13,8 +13,8 @@ from typing import Any
 import fastavro
 
 from tests.fuzz import costly
+from tests.support.schemas.avro_records import encode_event_avro
 from tests.support.schemas.avro_subscriptions import encode_subscription_avro
-from tocsin.schemas.codecs.avro_codec import encode_event_avro
 from tocsin.schemas.codecs.json_codec import decode_subscription
 from tocsin.schemas.codecs.json_event import decode_event
 from tocsin.schemas.codecs.registry.framing import add_registry_prefix

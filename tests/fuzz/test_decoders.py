@@ -12,7 +12,7 @@ from hypothesis import strategies as st
 from tests.fuzz import decoders
 from tests.fuzz.decoders import Counts, trial
 from tests.fuzz.hostile import EXTREMES, valid_records
-from tocsin.schemas.codecs.avro_codec import encode_event_avro
+from tests.support.schemas.avro_records import encode_event_avro
 from tocsin.schemas.codecs.json_codec import decode_subscription
 from tocsin.schemas.codecs.json_event import decode_event
 from tocsin.schemas.errors import ValidationError

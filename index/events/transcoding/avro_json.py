@@ -1,4 +1,4 @@
-"""The kernel that writes Avro records as JSON. `tocsin.schemas.codecs.event_bodies.encode_record` is its reference.
+"""The kernel that writes Avro records as JSON. `tocsin.schemas.codecs.event_bodies.encode_exactly` is its reference.
 
 A value that the kernel cannot format, such as a double, becomes a *hole*: the output gets the input of the value's
 converter, and the caller replaces that with the converter's result.

@@ -10,15 +10,16 @@ from unittest.mock import Mock
 import numpy as np
 import pytest
 
+from benchmarks.workloads.event_json import encode_event
 from tests.support.index.without_kernels import withhold_kernels
+from tests.support.schemas.avro_records import encode_event_avro
 from tocsin import Alert, Matcher, TocsinError, ValidationError
 from tocsin.index.search import search
 from tocsin.index.search.query import ROOM, UNLIMITED
 from tocsin.index.search.searcher import Searcher
 from tocsin.index.updates.memory import listing
-from tocsin.schemas.codecs.avro_codec import encode_event_avro
 from tocsin.schemas.codecs.json_codec import decode_subscription
-from tocsin.schemas.codecs.json_event import decode_event, encode_event
+from tocsin.schemas.codecs.json_event import decode_event
 from tocsin.schemas.imports.bool_queries import AmbiguousQueryWarning
 from tocsin.schemas.records import Ranking
 from tocsin.schemas.semantics.reference.oracle import as_score, best_matches

@@ -7,9 +7,9 @@ import fastavro
 import pytest
 
 from tests.support.schemas.avro_records import body, record_of, rejection_of
+from tests.support.schemas.event_bodies import encode_record
 from tocsin.schemas.codecs import avro_counting
 from tocsin.schemas.codecs.avro_codec import AvroEventDecoder
-from tocsin.schemas.codecs.event_bodies import encode_record
 from tocsin.schemas.errors import TocsinError
 
 NOTHING = record_of(("none", "null"), name="Nothing")

@@ -7,10 +7,10 @@ import pytest
 
 from tests.support.schemas import connect_rows as rows
 from tests.support.schemas.connect_rows import envelope
+from tests.support.schemas.event_bodies import encode_record
 from tocsin.schemas.codecs.avro_codec import AvroEventDecoder
 from tocsin.schemas.codecs.connect import envelope as envelopes
 from tocsin.schemas.codecs.connect.event_decoder import decode_connect_event
-from tocsin.schemas.codecs.event_bodies import encode_record
 from tocsin.schemas.errors import ValidationError
 from tocsin.schemas.functions.structure import are_distinct
 from tocsin.schemas.limits import Limits

@@ -9,9 +9,10 @@ import sys
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
+from benchmarks.workloads.event_json import encode_event
 from tests.support import strategies
 from tocsin.schemas.codecs.json_codec import decode_subscription, encode_subscription
-from tocsin.schemas.codecs.json_event import decode_event, encode_event
+from tocsin.schemas.codecs.json_event import decode_event
 from tocsin.schemas.codecs.registry.framing import json_body
 from tocsin.schemas.errors import ValidationError
 from tocsin.schemas.records import Event, Subscription

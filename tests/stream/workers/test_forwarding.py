@@ -7,6 +7,7 @@ from datetime import timedelta
 import msgspec
 import pytest
 
+from tests.support.schemas.avro_records import encode_event_avro
 from tests.support.stream.forwarding_tasks import (
     BODIES,
     FORWARD,
@@ -21,7 +22,6 @@ from tests.support.stream.routing import Record, expected_copies, subscriptions,
 from tests.support.stream.worker_records import absorb_task, records
 from tocsin.index.tools.ratify import BlockResult, nth_address
 from tocsin.index.updates.writer import IndexWriter
-from tocsin.schemas.codecs.avro_codec import encode_event_avro
 from tocsin.schemas.errors import TocsinError, ValidationError
 from tocsin.schemas.functions.instants import EPOCH
 from tocsin.schemas.records import DeadLetter, Event

@@ -2,6 +2,7 @@
 
 import msgspec
 
+from tests.support.schemas.avro_records import write_record
 from tocsin.schemas.alerts import format_policy
 from tocsin.schemas.codecs import avro_schemas
 from tocsin.schemas.codecs.json_codec import format_scope
@@ -28,4 +29,4 @@ def encode_subscription_avro(subscription: Subscription) -> bytes:
         "paused": subscription.paused or None,
         "scope": None if scope is None else format_scope(scope),
     }
-    return SUBSCRIPTION_SCHEMA.write(record)
+    return write_record(SUBSCRIPTION_SCHEMA, record)
