@@ -12,7 +12,7 @@ from typing import Any, NamedTuple, TypeVar
 from llvmlite import binding
 
 from tocsin.index.primitives.columns.gc_pause import no_garbage_collection
-from tocsin.index.primitives.jit.instructions import has_feature
+from tocsin.index.primitives.jit import target
 
 Input = TypeVar("Input")
 
@@ -110,6 +110,7 @@ def _timed(call: Callable[[Input], object], given: Input) -> Span:
 
 def processor() -> str:
     """Return LLVM's name for the CPU and the widest SIMD extension that the kernels use on it."""
+    has_feature = target.processor().has
     vectors = "AVX-512" if has_feature("avx512f") else "AVX2" if has_feature("avx2") else "neither AVX2 nor AVX-512"
     return f"{binding.get_host_cpu_name()} with {vectors}"
 

@@ -49,17 +49,6 @@ def add_types(attributes: dict[str, tuple[Value, ...]], types: Mapping[str, Iter
     attributes[TYPED] = (True,)
 
 
-def without_types(attributes: Attributes) -> Attributes:
-    """Return the attributes as they were before `add_types`."""
-    if TYPED not in attributes:
-        return attributes
-    return {
-        name: values
-        for name, values in without_markers(attributes).items()
-        if not is_type_attribute(name) or name + _PAYLOAD_COPY in attributes
-    }
-
-
 def without_markers(attributes: Attributes) -> Attributes:
     """Return the attributes that are meant for filters to name."""
     if TYPED not in attributes:

@@ -1,4 +1,4 @@
-"""Helpers for emitting LLVM IR: CPU feature checks, element addresses and broadcasts."""
+"""Helpers for emitting LLVM IR: element addresses and broadcasts."""
 
 from __future__ import annotations
 
@@ -8,13 +8,6 @@ from typing import Any
 from llvmlite import ir
 from numba import types
 from numba.core import cgutils
-
-from tocsin.index.primitives.jit.target import processor
-
-
-def has_feature(feature: str) -> bool:
-    """Return whether the compilation target has a CPU feature, given by its LLVM name."""
-    return processor().has(feature)
 
 
 def address(context: Any, builder: Any, kind: types.Array, array: Any, pos: Sequence[Any], item: ir.Type) -> Any:

@@ -7,12 +7,12 @@ from itertools import count
 import pyarrow as pa
 import pytest
 
+from tests.support.index.pins import pinned_versions
 from tests.support.pinned import version_of_batch
 from tests.support.stream.following import Following
 from tests.support.stream.worker_records import absorb_task, records
 from tests.support.waiting import wait_for
 from tocsin.index.segments.manifest import latest, read_manifest
-from tocsin.index.segments.pins import pinned_versions
 from tocsin.index.updates.rebuilds.garbage import collect
 from tocsin.stream.commit import failpoints
 from tocsin.stream.monitoring.status import status_of

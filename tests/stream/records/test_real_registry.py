@@ -12,7 +12,7 @@ from tocsin import TocsinError, ValidationError
 from tocsin.schemas.codecs.protobuf.event_decoder import ProtobufEventDecoder
 from tocsin.schemas.codecs.registry.framing import add_registry_prefix
 from tocsin.schemas.codecs.registry.lookup import RegistryUnavailable, SchemaCache
-from tocsin.schemas.functions.record_types import without_types
+from tocsin.schemas.functions.record_types import is_type_attribute, without_markers
 from tocsin.stream.records.decoding import Decoding, event_decoder
 from tocsin.stream.records.registry import RegistryClient
 
@@ -34,7 +34,8 @@ def client_of(url):
 
 def decode(url, value):
     decoding = Decoding("avro_registry", registry=(("url", url), *PATIENT.items())).of_topic("events")
-    return without_types(event_decoder(decoding)(value, 0).attributes)
+    attributes = without_markers(event_decoder(decoding)(value, 0).attributes)
+    return {name: values for name, values in attributes.items() if not is_type_attribute(name)}
 
 
 def test_a_schema_is_registered_once_and_decodes_its_records(url):

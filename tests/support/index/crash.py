@@ -11,13 +11,14 @@ from unittest import mock
 import numpy as np
 
 from tests.support.index.oracle_engine import OracleEngine
+from tests.support.index.pins import pinned_versions
 from tests.support.local import local
 from tocsin.index.events.event_block import EventBlock
 from tocsin.index.events.observed.collector import StatisticsCollector
 from tocsin.index.events.observed.statistics import EventStatistics
 from tocsin.index.segments import deletions, statistics_store
 from tocsin.index.segments.manifest import Manifest, VersionTaken, latest, publish
-from tocsin.index.segments.pins import pin_latest, pinned_versions, unpin_before
+from tocsin.index.segments.pins import pin_latest, unpin_before
 from tocsin.index.segments.segment import SegmentInfo, write_segment
 from tocsin.index.segments.storage import failpoints
 from tocsin.index.segments.storage.directory import IndexDirectory

@@ -8,9 +8,9 @@ from typing import NamedTuple
 import msgspec
 import pyarrow as pa
 
+from tests.support.schemas.routing_oracle import Router, without_ranking
 from tocsin.schemas.codecs.json_codec import decode_subscription
 from tocsin.schemas.errors import ValidationError
-from tocsin.schemas.semantics.reference.routing import Router, without_ranking
 from tocsin.stream.queries.reread import SCHEMA
 from tocsin.stream.records.decoding import Decoding
 from tocsin.stream.records.reference_decoding import decode_record

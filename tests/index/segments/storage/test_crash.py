@@ -31,11 +31,12 @@ from tests.support.index.crash import (
     step_publish,
     written,
 )
+from tests.support.index.pins import pinned_versions
 from tocsin import index
 from tocsin.index.events.event_block import EventBlock
 from tocsin.index.search.reader import IndexReader
 from tocsin.index.segments.manifest import latest, read_manifest, versions
-from tocsin.index.segments.pins import pinned_versions, unpin_before
+from tocsin.index.segments.pins import unpin_before
 from tocsin.index.segments.storage import failpoints
 from tocsin.index.segments.storage.directory import IndexDirectory
 from tocsin.index.updates.rebuilds.compaction import compact
