@@ -2,14 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass
 from functools import cached_property
-from typing import NamedTuple, overload
+from typing import NamedTuple
 
 import numpy as np
 import numpy.typing as npt
 
+from tocsin.index.events.lazy import DeferredList
 from tocsin.index.primitives.columns.byte_rows import ByteRows
 from tocsin.index.primitives.columns.exact_numbers import ExactNumbers
 from tocsin.index.primitives.columns.value_rows import value_rows
@@ -41,7 +42,7 @@ class Entries(NamedTuple):
         return Entries(self.event[chosen], self.place[chosen], self.weight[chosen])
 
 
-class Texts(Sequence[str]):
+class Texts(DeferredList[str]):
     """Strings that are stored as their dictionary keys, and decoded only if Python code reads them."""
 
     def __init__(self, keys: ByteRows) -> None:
@@ -53,23 +54,11 @@ class Texts(Sequence[str]):
         if isinstance(strings, Texts):
             return strings
         texts = cls(value_rows(strings))
-        texts._strings = list(strings)
+        texts._items = list(strings)
         return texts
 
     def __len__(self) -> int:
         return len(self.keys)
-
-    def __iter__(self) -> Iterator[str]:
-        return iter(self._strings)
-
-    @overload
-    def __getitem__(self, place: int) -> str: ...
-
-    @overload
-    def __getitem__(self, place: slice) -> list[str]: ...
-
-    def __getitem__(self, place: int | slice) -> str | list[str]:
-        return self._strings[place]
 
     @cached_property
     def joined_words(self) -> ByteRows:
@@ -82,7 +71,7 @@ class Texts(Sequence[str]):
         return divide_words(join_words(self.keys, signs=True, across_dots=True))
 
     @cached_property
-    def _strings(self) -> list[str]:
+    def _items(self) -> list[str]:
         return [key[KIND_BYTES:].decode("utf-8", "surrogatepass") for key in self.keys]
 
 

@@ -6,7 +6,6 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from functools import cached_property
 from itertools import chain
-from typing import overload
 
 import numpy as np
 import numpy.typing as npt
@@ -15,6 +14,7 @@ from tocsin.index.events.column import Column, Texts
 from tocsin.index.events.derivations import Family
 from tocsin.index.events.derived_columns import columns_of
 from tocsin.index.events.event_block import EventBlock
+from tocsin.index.events.lazy import DeferredList
 from tocsin.index.primitives.columns.byte_rows import ByteRows
 from tocsin.index.primitives.columns.exact_numbers import ExactNumbers
 from tocsin.index.primitives.columns.memory_budget import charge
@@ -29,7 +29,7 @@ _ENTRY_BYTES, _TERM_BYTES = 12, 40
 """The memory per entry and per term of an extended block. Segments with different families each add one."""
 
 
-class _Values(Sequence[Value]):
+class _Values(DeferredList[Value]):
     """A block's values followed by those of derived columns. The list is rarely read, so it is built lazily."""
 
     def __init__(self, values: Sequence[Value], columns: Sequence[Column]) -> None:
@@ -39,17 +39,8 @@ class _Values(Sequence[Value]):
     def __len__(self) -> int:
         return self._len
 
-    @overload
-    def __getitem__(self, place: int) -> Value: ...
-
-    @overload
-    def __getitem__(self, place: slice) -> list[Value]: ...
-
-    def __getitem__(self, place: int | slice) -> Value | list[Value]:
-        return self._all[place]
-
     @cached_property
-    def _all(self) -> list[Value]:
+    def _items(self) -> list[Value]:
         every = list(self._values)
         for column in self._columns:
             every += column.numbers.to_list()

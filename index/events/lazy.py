@@ -51,8 +51,28 @@ def take_items(items: Sequence[Item], indices: npt.NDArray[np.integer]) -> Seque
     return [items[index] for index in indices.tolist()] if items else ()
 
 
-class KeyValues(Sequence[Value]):
-    """The values that a column of canonical keys stands for. All of them are decoded when the first is read."""
+class DeferredList(Sequence[Item]):
+    """A sequence whose items are all created when the first is read. A subclass knows its length without them."""
+
+    @overload
+    def __getitem__(self, index: int) -> Item: ...
+
+    @overload
+    def __getitem__(self, index: slice) -> list[Item]: ...
+
+    def __getitem__(self, index: int | slice) -> Item | list[Item]:
+        return self._items[index]
+
+    def __iter__(self) -> Iterator[Item]:
+        return iter(self._items)
+
+    @cached_property
+    def _items(self) -> list[Item]:
+        raise NotImplementedError
+
+
+class KeyValues(DeferredList[Value]):
+    """The values that a column of canonical keys stands for."""
 
     def __init__(self, keys: ByteRows) -> None:
         self._keys = keys
@@ -60,18 +80,6 @@ class KeyValues(Sequence[Value]):
     def __len__(self) -> int:
         return len(self._keys)
 
-    @overload
-    def __getitem__(self, index: int) -> Value: ...
-
-    @overload
-    def __getitem__(self, index: slice) -> list[Value]: ...
-
-    def __getitem__(self, index: int | slice) -> Value | list[Value]:
-        return self._values[index]
-
-    def __iter__(self) -> Iterator[Value]:
-        return iter(self._values)
-
     @cached_property
-    def _values(self) -> list[Value]:
+    def _items(self) -> list[Value]:
         return [bytes_value(key) if key else math.nan for key in self._keys.to_list()]
