@@ -6,7 +6,7 @@ from collections.abc import Iterator, Mapping
 from types import MappingProxyType
 from typing import Any, Final, get_args
 
-from tocsin.schemas.expression import And, Attribute, Derive, Expression, Leaf, Not, Or
+from tocsin.schemas.expression import And, Attribute, Derive, Expression, Leaf, Not, Or, Range
 from tocsin.schemas.traits import Traits
 
 PREDICATES: Final[Mapping[type[Leaf], Traits]] = MappingProxyType({kind: kind.traits for kind in get_args(Leaf)})
@@ -59,3 +59,13 @@ def iterate_leaves(expression: Expression) -> Iterator[Leaf]:
             yield node
             if node.traits.conditions is not None:
                 pending += reversed(conditions_of(node))
+
+
+def is_within_bounds(value: Any, leaf: Range) -> bool:
+    """Return whether a value satisfies every bound of a range. It must be comparable with them as they are."""
+    return (
+        (leaf.gt is None or value > leaf.gt)
+        and (leaf.ge is None or value >= leaf.ge)
+        and (leaf.lt is None or value < leaf.lt)
+        and (leaf.le is None or value <= leaf.le)
+    )

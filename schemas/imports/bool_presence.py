@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import operator
 from typing import Final, NamedTuple
 
 from tocsin.schemas.expression import (
@@ -24,6 +23,7 @@ from tocsin.schemas.functions.texts import glob_regex
 from tocsin.schemas.imports.bool_mappings import SCALAR_KINDS, Context, Field
 from tocsin.schemas.imports.bool_values import as_text
 from tocsin.schemas.imports.parts import combine, expect_scalar, spend, unsupported_error
+from tocsin.schemas.predicates import is_within_bounds
 from tocsin.schemas.validation.cost import active_meter
 
 _MAX_LISTED_FIELDS: Final = 100
@@ -139,8 +139,7 @@ def _holds(test: Expression, text: str, path: str) -> bool:
         case In(_, values):
             return text in values
         case Range():
-            bounds = {name: getattr(test, name) for name in ("gt", "ge", "lt", "le")}
-            return all(bound is None or getattr(operator, name)(text, bound) for name, bound in bounds.items())
+            return is_within_bounds(text, test)
         case StartsWith(_, prefix, ignore_case):
             return text.lower().startswith(prefix.lower()) if ignore_case else text.startswith(prefix)
         case Glob(_, pattern, ignore_case):

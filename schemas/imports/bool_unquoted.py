@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import operator
 import re
 from typing import Any, Final
 
@@ -13,6 +12,7 @@ from tocsin.schemas.functions.patterns import full_match
 from tocsin.schemas.imports.bool_mappings import Context, Field
 from tocsin.schemas.imports.lucene_patterns import check_pattern
 from tocsin.schemas.imports.parts import combine
+from tocsin.schemas.predicates import is_within_bounds
 from tocsin.schemas.validation.cost import regex_of
 from tocsin.schemas.validation.impossible_texts import has_alternatives, wanted_texts
 
@@ -53,8 +53,7 @@ def _required_texts(test: StartsWith | Glob | Matches) -> list[str]:
 
 def _passes(test: Range | StartsWith | Glob | Matches, word: str, path: str) -> bool:
     if isinstance(test, Range):
-        bounds = ((end, getattr(test, end)) for end in ("gt", "ge", "lt", "le"))
-        return all(bound is None or getattr(operator, end)(word, bound) for end, bound in bounds)
+        return is_within_bounds(word, test)
     if not has_alternatives(test) and not all(text in word for text in _required_texts(test)):
         return False
     if isinstance(test, StartsWith):

@@ -239,8 +239,7 @@ def compilation_of(engine: str) -> Compilation:
 
 def cancel_compilations() -> None:
     """End all compiling children of this process."""
-    for compilation in list(_compilations.values()):
-        compilation.cancel()
+    _for_all(Compilation.cancel)
 
 
 def is_inline() -> bool:

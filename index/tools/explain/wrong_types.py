@@ -70,9 +70,9 @@ def wrong_type(leaf: Leaf, event: Event) -> str | None:
     """Return a message with a remedy if the event has data for a leaf, but none of the type that the leaf tests."""
     match leaf:
         case Element(attribute, where):
-            return _first_inside((where,), element_events(event, attribute))
+            return first_inside((where,), element_events(event, attribute), wrong_type)
         case AtLeast(_, args):
-            return None if null_subject(leaf) else _first_inside(args, (event,))
+            return None if null_subject(leaf) else first_inside(args, (event,), wrong_type)
         case ExplicitNull() | IsObject() | Distinct():
             return None
         case Near():
@@ -85,9 +85,12 @@ def wrong_type(leaf: Leaf, event: Event) -> str | None:
     return _of_attribute(leaf.attribute, _wanted(leaf), event)
 
 
-def _first_inside(args: Sequence[Expression], events: Sequence[Event]) -> str | None:
+def first_inside(
+    args: Sequence[Expression], events: Sequence[Event], diagnose: Callable[[Leaf, Event], str | None]
+) -> str | None:
+    """Return the first message that ``diagnose`` has for a leaf of the expressions and one of the events."""
     leaves = [node for arg in args for node in flat_tree(arg).nodes if is_leaf(node)]
-    return next(filter(None, (wrong_type(leaf, event) for event in events for leaf in leaves)), None)
+    return next(filter(None, (diagnose(leaf, event) for event in events for leaf in leaves)), None)
 
 
 def _wanted(leaf: ValueLeaf) -> list[str]:

@@ -20,6 +20,7 @@ from typing import Any, NamedTuple
 from tocsin.schemas.expression import Derive, Expression, Or, Range
 from tocsin.schemas.functions.arithmetic import DECIMAL_END, DIGITS, MAX_PLACES
 from tocsin.schemas.functions.derived import derived_values
+from tocsin.schemas.predicates import is_within_bounds
 from tocsin.schemas.values import INT64_MAX, MAX_EXACT_INTEGER, Number
 
 _INVERSES: dict[str, Callable[[Fraction, Fraction], Fraction]] = {
@@ -82,10 +83,9 @@ def _decimals_around(x: Number, aligned: Number) -> tuple[float, ...]:
     return math.floor(x * scale) / scale, math.ceil(x * scale) / scale
 
 
-def _holds(leaf: Any, call: Derive, x: float) -> bool:
+def _holds(leaf: Range, call: Derive, x: float) -> bool:
     (result,) = derived_values(call.function, call.args, x)
-    is_above = (leaf.gt is None or result > leaf.gt) and (leaf.ge is None or result >= leaf.ge)
-    return is_above and (leaf.lt is None or result < leaf.lt) and (leaf.le is None or result <= leaf.le)
+    return is_within_bounds(result, leaf)
 
 
 def range_preimage(leaf: Range) -> Range:

@@ -37,6 +37,7 @@ from tocsin.schemas.functions.addresses import network_bounds
 from tocsin.schemas.functions.instants import parse_instant
 from tocsin.schemas.functions.texts import fold, glob_ignoring_case, glob_regex, prefix_bounds
 from tocsin.schemas.functions.versions import version_key
+from tocsin.schemas.predicates import is_within_bounds
 from tocsin.schemas.semantics.logic.at_least import reduce_at_least
 from tocsin.schemas.semantics.logic.keyword_reduction import reduce_keywords
 from tocsin.schemas.semantics.logic.plain_patterns import plain_pattern
@@ -123,17 +124,7 @@ def _version(leaf: Version) -> Expression:
     inside = Range(attribute, **keys)
     if equal is None:
         return inside
-    return unscored_in(attribute, (equal,)) if _holds(inside, equal) else NEVER
-
-
-def _holds(bounds: Range, key: Any) -> bool:
-    """Return whether a version key is within a range of version keys."""
-    return (
-        (bounds.gt is None or key > bounds.gt)
-        and (bounds.ge is None or key >= bounds.ge)
-        and (bounds.lt is None or key < bounds.lt)
-        and (bounds.le is None or key <= bounds.le)
-    )
+    return unscored_in(attribute, (equal,)) if is_within_bounds(equal, inside) else NEVER
 
 
 def _cidr(leaf: Cidr) -> Expression:

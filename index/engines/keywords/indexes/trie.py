@@ -16,6 +16,7 @@ from tocsin.index.contract.engine import Parts
 from tocsin.index.engines.keywords.indexes.search import BUFFERED_HITS, Items, SetIndex, mark_item
 from tocsin.index.engines.keywords.indexes.sorting import SortSpace, allocate_sort_space, sort_pairs
 from tocsin.index.engines.keywords.indexes.term_sets import TermSets
+from tocsin.index.primitives.columns.lower_bound import lower_bound
 from tocsin.index.primitives.jit.annotations import Bool, Int, Int32s, Int64s, UInt8s
 from tocsin.index.primitives.jit.kernel import bundle, inlined, kernel
 
@@ -164,7 +165,7 @@ def _descend(
                 continue
             wanted = items.term[entry]
             entry += 1
-            child = _lower_bound(node_term, child, stop, wanted)
+            child = lower_bound(node_term, child, stop, wanted)
             if child == stop or node_term[child] != wanted:
                 continue
             visited += 1
@@ -181,17 +182,6 @@ def _descend(
         row += 1
         begin[row - first] = count
     return row, visited
-
-
-@inlined
-def _lower_bound(values: Int32s, low: Int, high: Int, wanted: Int) -> Int:
-    while low < high:
-        middle = (low + high) >> 1
-        if values[middle] < wanted:
-            low = middle + 1
-        else:
-            high = middle
-    return low
 
 
 @inlined
