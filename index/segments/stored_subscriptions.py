@@ -14,7 +14,6 @@ import numpy.typing as npt
 from tocsin.index.contract.form import Form
 from tocsin.index.contract.form_operations import concatenate_forms, false_form
 from tocsin.index.primitives.columns.byte_rows import ByteRows
-from tocsin.index.primitives.columns.distinct_rows import sort_order
 from tocsin.index.primitives.columns.gc_pause import no_garbage_collection
 from tocsin.index.segments.key_shapes import KeyShapes
 from tocsin.index.segments.shared_leaves import SharedLeaves
@@ -273,11 +272,6 @@ class StoredSubscriptions:
         for ordinal in self.paused.tolist():
             found[ordinal] = msgspec.structs.replace(found[ordinal], paused=True)
         return found
-
-
-def id_order(ids: ByteRows) -> npt.NDArray[np.int64]:
-    """Return the indices that sort ids as a segment does. The sort is stable."""
-    return sort_order(ids)
 
 
 def _join_forms(forms: Sequence[Form | None], rows: npt.NDArray[np.integer] | None) -> Form | None:

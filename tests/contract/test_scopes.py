@@ -18,9 +18,9 @@ from tests.contract.support import (
     engine,  # noqa: F401 - a fixture
     expressible,
 )
+from tests.support.index.built_segment import build_segment
 from tocsin.index.engines.block.engine import BlockEngine
 from tocsin.index.engines.classic.labelled.dewey import Dewey
-from tocsin.index.segments.segment import Segment
 from tocsin.schemas.errors import ValidationError
 from tocsin.schemas.expression import And, In, Or, Range
 from tocsin.schemas.records import Subscription
@@ -56,7 +56,7 @@ def test_an_engine_that_knows_nothing_of_scopes_is_given_none():
         name, build, open = "foreign", BlockEngine().build, BlockEngine().open
 
     with pytest.raises(ValidationError, match="'b' has a scope, which the engine 'foreign' cannot") as rejected:
-        Segment.build(Foreign(), [Subscription("a", TENANT), Subscription("b", TENANT, scope=TENANT)])
+        build_segment(Foreign(), [Subscription("a", TENANT), Subscription("b", TENANT, scope=TENANT)])
     assert list(rejected.value.errors) == ["b"]
 
 

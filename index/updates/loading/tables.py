@@ -10,10 +10,11 @@ from typing import cast
 from tocsin.index.contract.engine import Engine
 from tocsin.index.contract.form import CompilingEngine
 from tocsin.index.primitives.columns.byte_rows import ByteRows
+from tocsin.index.primitives.columns.distinct_rows import sort_order
 from tocsin.index.segments.batch import Batch
 from tocsin.index.segments.building import BuildOptions, try_compile
 from tocsin.index.segments.segment import split_by_policy
-from tocsin.index.segments.stored_subscriptions import StoredSubscriptions, id_order
+from tocsin.index.segments.stored_subscriptions import StoredSubscriptions
 from tocsin.schemas.records import Subscription
 
 
@@ -33,7 +34,7 @@ def join_tables(
 def _join(engine: Engine, tables: list[StoredSubscriptions], options: BuildOptions) -> StoredSubscriptions:
     if len(tables) == 1 and tables[0].decoded is not None:  # it is sorted, and the build compiles it
         return tables[0]
-    order = id_order(ByteRows.concatenate([table.ids for table in tables]))
+    order = sort_order(ByteRows.concatenate([table.ids for table in tables]))
     return StoredSubscriptions.concatenate([_with_form(engine, table, options) for table in tables], order)
 
 
