@@ -80,12 +80,8 @@ class CumulativeHistogram:
         upto = np.where(point, ends[:, None] >= low, inside) @ weight
         self._ends, self._below, self._upto = ends, below, upto
 
-    def weight(self, number: float, included: bool) -> float:
-        """Return the total weight of the values below ``number``, plus those equal to it if ``included``."""
-        return float(self.weights(np.array([number], np.float64), np.array([included]))[0])
-
     def weights(self, numbers: Float64s, included: npt.NDArray[np.bool_]) -> Float64s:
-        """Return the `weight` of each number."""
+        """Return the total weight of the values below each number, plus those equal to it where ``included``."""
         ends, below, upto = self._ends, self._below, self._upto
         if not len(ends):
             return np.zeros(len(numbers))

@@ -59,10 +59,6 @@ class PatternSet:
     def __init__(self, patterns: Sequence[str]) -> None:
         self._patterns = patterns
 
-    def matching(self, text: str) -> list[int]:
-        """Return the indices of the patterns that match the whole string."""
-        return [place for _, places in self.search([text]) for place in places]
-
     def search(self, texts: Sequence[str | bytes]) -> Iterator[tuple[int, list[int]]]:
         """Yield the index of a string with the indices of patterns that match all of it. A string can recur."""
         pending = self._groups[::-1]

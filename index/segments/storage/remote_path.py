@@ -35,11 +35,6 @@ class RemotePath:
         return self._pure.name
 
     @property
-    def stem(self) -> str:
-        """The last path component without its suffix."""
-        return self._pure.stem
-
-    @property
     def suffix(self) -> str:
         """The file extension, including the dot."""
         return self._pure.suffix
@@ -48,10 +43,6 @@ class RemotePath:
     def parent(self) -> RemotePath:
         """The containing folder."""
         return RemotePath(self.root, str(self._pure.parent))
-
-    def with_name(self, name: str) -> RemotePath:
-        """Return a path with another name in the same folder."""
-        return self.parent / name
 
     def __truediv__(self, part: str) -> RemotePath:
         return RemotePath(self.root, str(self._pure / part))

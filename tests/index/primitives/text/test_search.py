@@ -19,10 +19,14 @@ from tocsin.index.primitives.text.patterns import PatternSet
 from tocsin.schemas.functions.patterns import full_match
 
 
+def matching(patterns, text):
+    return [place for _, places in patterns.search([text]) for place in places]
+
+
 @given(st.sets(st.sampled_from(PATTERNS)), rich_strings() | strings())
 def test_a_pattern_set_matches_like_its_individual_patterns(chosen: set[str], text: str) -> None:
     listed = sorted(chosen)
-    places = PatternSet(listed).matching(text)
+    places = matching(PatternSet(listed), text)
     assert sorted(listed[place] for place in places) == [p for p in listed if full_match(p, text)]
 
 
@@ -40,7 +44,7 @@ def test_a_set_of_unusual_patterns_matches_like_its_individual_patterns(chosen: 
     listed = sorted(chosen)
     together = PatternSet(listed)
     for text in texts:
-        places = sorted(together.matching(text))
+        places = sorted(matching(together, text))
         assert [listed[place] for place in places] == [p for p in listed if full_match(p, text)]
 
 
@@ -48,7 +52,7 @@ def test_groups_of_both_kinds_are_filled_and_report_each_pattern_once(monkeypatc
     monkeypatch.setattr(patterns_module, "SLOW_GROUP_SIZE", 3)
     monkeypatch.setattr(patterns_module, "FAST_GROUP_SIZE", 5)
     listed = sorted(f"{start}{n}.*" for start in ("", "(?s)", ".*", "(?i).*") for n in range(10))
-    assert sorted(PatternSet(listed).matching("7 and more")) == [i for i, p in enumerate(listed) if "7" in p]
+    assert sorted(matching(PatternSet(listed), "7 and more")) == [i for i, p in enumerate(listed) if "7" in p]
     assert len(PatternSet(listed)._groups) == 7 + 4
 
 
@@ -77,7 +81,7 @@ def test_results_are_unchanged_when_re2_runs_out_of_memory(memory: int, monkeypa
     listed = sorted(f"(?i).*[a-{c}]\\w{{{n}}}.*{c}.*" for c in "bcdefgh" for n in range(1, 20)) + list("xyz")
     together = PatternSet(listed)
     for text in (*TEXTS, "abc defgh abcdefghij" * 5, "b" * 300):
-        places = sorted(together.matching(text))
+        places = sorted(matching(together, text))
         assert [listed[place] for place in places] == [p for p in listed if full_match(p, text)]
 
 
@@ -89,7 +93,7 @@ def test_a_process_that_is_short_of_memory_keeps_few_groups_compiled(memory, com
     listed = sorted(f".*{n}" for n in range(5 * patterns_module.SLOW_GROUP_SIZE))
     together = PatternSet(listed)
     for text in ("a 123", "299", "none"):
-        assert [listed[place] for place in sorted(together.matching(text))] == [
+        assert [listed[place] for place in sorted(matching(together, text))] == [
             p for p in listed if full_match(p, text)
         ]
         assert sum(group._set is not None for group in together._groups) == compiled
