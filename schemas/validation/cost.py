@@ -3,7 +3,7 @@
 The unit of cost is an ordinary regular expression on 1 KB of text, about 10 microseconds. Predicates that the index
 looks up, such as equalities, ranges and keywords, are free.
 
-The constants rest on these CPU times of ``PatternSet.matching`` on 1,000 random lower-case letters and spaces::
+The constants rest on these CPU times of ``PatternSet.search`` on 1,000 random lower-case letters and spaces::
 
     pattern               cost  microseconds
     .*error.*[0-9]+          1             9
