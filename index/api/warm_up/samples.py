@@ -34,6 +34,7 @@ PLAIN = b'{"a": "x", "b": 2, "flag": true}'
 
 AVRO = b"\x02\x02a\x08\x02x\0\0\0"
 """The event ``{"a": "x"}`` with the schema ``event.avsc``."""
+
 BLOCKS_OF_PLAIN = ((PLAIN,), (PLAIN,) * 30, (PLAIN,) * 400, (PLAIN, *EVENTS[:1] * 100))
 """Different kernels order the matches, depending on their number and on whether the events are plain."""
 
