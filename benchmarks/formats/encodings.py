@@ -19,7 +19,7 @@ import msgspec
 
 from benchmarks.workloads.change_events import CHANGE, Field, Struct, encode_json
 from tocsin.schemas.codecs.registry.framing import add_registry_prefix
-from tocsin.stream.records.decoding import Format
+from tocsin.stream.base.config.kafka_tables import EventFormat
 
 AVRO_ID, UNION_ID, PROTOBUF_ID = range(1, 4)
 
@@ -142,7 +142,7 @@ def _encode_containers(codec: str, events: Sequence[Any]) -> Iterator[bytes]:
 class Encoding(NamedTuple):
     """A value of ``events.format``, and the function that writes events for it."""
 
-    format: Format
+    format: EventFormat
     encode: Callable[[Sequence[Any]], Iterator[bytes]]
 
 

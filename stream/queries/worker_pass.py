@@ -134,18 +134,3 @@ def _is_dead_worker(message: str) -> bool:
     if "PythonWorkerFactory.stopWorker" in message:  # Spark discards a dead worker through its daemon, which died too
         return True
     return "Python worker exited unexpectedly" in message and "Broken pipe" in message
-
-
-def pass_through_workers(
-    frame: DataFrame,
-    again: Callable[[], DataFrame],
-    plan: Callable[[DataFrame], DataFrame],
-    progress: IndexProgress,
-    say: LogFunction,
-    observe: Callable[[Rows], None] | None = None,
-) -> Rows:
-    """Return the rows of the last of `run_passes`, after showing those of each pass to ``observe``."""
-    for results in run_passes(frame, again, plan, progress, say):
-        if observe is not None:
-            observe(results)
-    return results

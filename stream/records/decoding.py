@@ -29,7 +29,6 @@ if TYPE_CHECKING:
     from tocsin.schemas.codecs.avro_subscription import AvroSubscriptionDecoder
     from tocsin.schemas.codecs.protobuf.event_decoder import MessageDecoder
 
-Format = EventFormat
 RegistryFailure = Literal["wait", "dead-letter"]
 
 Parameters = ParamSpec("Parameters")
@@ -62,7 +61,7 @@ class Decoding(msgspec.Struct, frozen=True):
         The parameters of the topics that have other ones.
     """
 
-    format: Format = "json"
+    format: EventFormat = "json"
     schema: str | None = None
     registry: tuple[tuple[str, str], ...] = ()
     limits: Limits = Limits()

@@ -4,15 +4,13 @@ from __future__ import annotations
 
 import os
 import sys
-import threading
 from collections.abc import Sequence
 from pathlib import Path
 
 from tocsin.index.engines.registry import engine_named
 from tocsin.index.primitives.jit.compilation import compilation_of
-from tocsin.index.primitives.jit.marker import is_marked, mark
+from tocsin.index.primitives.jit.marker import is_marked
 from tocsin.index.primitives.jit.progress import log_progress
-from tocsin.index.tools.parent_process import exit_with_parent
 from tocsin.schemas.errors import TocsinError
 from tocsin.stream.base.common.stop import StopRequest
 from tocsin.stream.base.common.wording import LogFunction
@@ -65,16 +63,3 @@ def compile_engines(engines: Sequence[str]) -> None:
             compilation.wait(is_logged=True)
         if compilation.error is not None:
             raise TocsinError(f"cannot compile the kernels of the engine {engine}: {compilation.error}")
-
-
-def main(engine: str, parent: str) -> None:
-    """Compile in this process, on one core, and exit early if the process ``parent`` does."""
-    from tocsin.stream.workers.warm_up import warm_up
-
-    threading.Thread(target=exit_with_parent, args=(int(parent),), daemon=True).start()
-    warm_up(engine)
-    mark(engine)
-
-
-if __name__ == "__main__":
-    main(*sys.argv[1:])

@@ -33,7 +33,7 @@ def demo(
     implementation; the exit code is 1 if any differ. No process is left running, even after Ctrl-C, and no files are
     left unless --keep is given.
     """
-    from tocsin.stream.apps.demo import run_demo
+    from tocsin.stream.apps.demo.run import run_demo
     from tocsin.stream.spark.environment import require_spark
 
     require_local(keep, "--keep")

@@ -185,18 +185,6 @@ class Broker:
         if self._temporary:
             shutil.rmtree(self._data, ignore_errors=True)
 
-    def wait(self) -> None:
-        """Block while the broker runs.
-
-        Raises
-        ------
-        TocsinError
-            The broker exited unexpectedly.
-        """
-        if self._process is not None:
-            self._process.wait()
-            self.check()
-
     def check(self) -> None:
         """Raise TocsinError, with the end of the broker's log, if the broker exited unexpectedly."""
         if self._process is not None and self._process.poll() is not None:

@@ -19,7 +19,6 @@ from tocsin.stream.kafka.clients import connect, spark_options
 from tocsin.stream.kafka.java_oauth import uses_oidc
 from tocsin.stream.records.decoding import (
     Decoding,
-    Format,
     event_decoder,
     read_descriptor_set,
     read_schema,
@@ -29,6 +28,7 @@ from tocsin.stream.records.encoding import MAX_RECORD_BYTES, Encoding
 from tocsin.stream.records.registry import RegistryClient
 from tocsin.stream.spark.connector import has_jvm, missing_jars
 from tocsin.stream.spark.environment import PYTHON_SETTING, check_pyspark, check_worker_python, is_local
+from tocsin.stream.base.config.kafka_tables import EventFormat
 
 SERVERS: Final = re.compile(r".*?\[?([0-9a-zA-Z%._:-]*)\]?:[0-9]+|", re.ASCII)
 """One entry of ``kafka.bootstrap_servers`` as the Java client accepts it. Unlike librdkafka, it requires a port."""
@@ -153,7 +153,7 @@ def _topic_decoding(settings: Settings, events: Events) -> Decoding:
     return msgspec.structs.replace(decoding, descriptor_set=descriptor_set, message=events.message)
 
 
-def _decoding(settings: Settings, format_: Format) -> Decoding:
+def _decoding(settings: Settings, format_: EventFormat) -> Decoding:
     # Resolve secrets on the driver: their files and variables may not exist on the workers' hosts.
     registry = tuple(sorted(resolve_table("registry", settings.registry).items()))
     return Decoding(format_, None, registry, settings.limits, settings.job.registry_failure)

@@ -11,13 +11,13 @@ from tocsin.schemas.errors import TocsinError, ValidationError
 from tocsin.schemas.limits import Limits
 from tocsin.stream.records.decoding import (
     Decoding,
-    Format,
     event_decoder,
     guard_decoder,
     read_schema,
     subscription_decoder,
 )
 from tocsin.stream.records.registry import RegistryClient
+from tocsin.stream.base.config.kafka_tables import EventFormat
 
 pytestmark = pytest.mark.core
 
@@ -69,7 +69,7 @@ def test_unexpected_decoder_error_rejects_the_record_but_system_errors_propagate
 
 
 @pytest.mark.parametrize("format_", ["json", "avro", "avro_registry"])
-def test_every_decoder_of_the_job_is_guarded(format_: Format, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_every_decoder_of_the_job_is_guarded(format_: EventFormat, monkeypatch: pytest.MonkeyPatch) -> None:
     def broken(*_: object, **__: object) -> None:
         raise ZeroDivisionError("so")
 
@@ -85,7 +85,7 @@ def test_every_decoder_of_the_job_is_guarded(format_: Format, monkeypatch: pytes
 
 
 @pytest.mark.parametrize("format_", ["json", "avro", "avro_registry"])
-def test_every_decoder_enforces_the_limits(format_: Format) -> None:
+def test_every_decoder_enforces_the_limits(format_: EventFormat) -> None:
     decoding = Decoding(format=format_, registry=(("url", "http://127.0.0.1:1"),), limits=Limits(record_bytes=8))
     with pytest.raises(ValidationError, match=r"limits\.record_bytes"):
         event_decoder(decoding)(b" " * 9, None)

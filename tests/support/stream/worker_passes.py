@@ -8,7 +8,7 @@ from typing import Any, cast
 import pyarrow as pa
 
 from tocsin.stream.commit.progress import IndexProgress
-from tocsin.stream.queries.worker_pass import pass_through_workers
+from tocsin.stream.queries.worker_pass import run_passes
 from tocsin.stream.tasks import rows
 
 ANSWER = rows.record_batch(rows.Kind.NOTIFICATION, [b"id"], [b"value"])
@@ -33,5 +33,5 @@ def not_again() -> Any:
 
 def run(passes: Passes, logged: list[str], again: Callable[[], Any] = not_again, progress: Any = None) -> list[bytes]:
     progress = progress or IndexProgress(0, {})
-    answers = pass_through_workers(cast(Any, passes), again, lambda frame: frame, progress, logged.append)
+    *_, answers = run_passes(cast(Any, passes), again, lambda frame: frame, progress, logged.append)
     return rows.values_of(answers, rows.Kind.NOTIFICATION)

@@ -77,11 +77,6 @@ class TopicReader(Closeable):
         self._watch = TopicWatch(settings, self._topics, exists)
 
     @property
-    def at_end(self) -> bool:
-        """Whether every record that could be read when the reader was created has been read."""
-        return not self._reader.behind(self._end)
-
-    @property
     def outage(self) -> TocsinError | None:
         """An error if `read` has found that the brokers do not answer. Reading resumes when they return."""
         return self._watch.outage
@@ -102,7 +97,7 @@ class TopicReader(Closeable):
             return self._reader.poll(seconds, MAX_POLL_RECORDS)
 
     def read_to(self, end: Offsets | None = None) -> Iterator[list[Message]]:
-        """Yield records until ``end`` is reached, by default that of `at_end`. Some later ones can be included.
+        """Yield records until ``end``, by default the end at the reader's creation. Some later ones can be included.
 
         Raises
         ------

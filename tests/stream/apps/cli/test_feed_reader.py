@@ -6,7 +6,7 @@ import time
 import pytest
 
 from tocsin import TocsinError
-from tocsin.stream.apps.cli.support.feeds import read_feed
+from tocsin.stream.apps.cli.support.feeds.reader import read_feed
 
 MEDIA = "http://search.yahoo.com/mrss/"
 PREFIXES = (
