@@ -23,6 +23,7 @@ from tocsin.stream.kafka import clients
 from tocsin.stream.kafka.producer import enqueue
 from tocsin.stream.kafka.topics import ensure_topics
 from tocsin.stream.monitoring.reporter import MetricsRecord
+from benchmarks.support.job_start import await_ready
 
 READY_SECONDS = 300.0
 MIN_LOAD_RATE = 1_000
@@ -103,7 +104,7 @@ class BenchJob:
     def __enter__(self) -> Self:
         self.started_at = time.time()
         self._process.start(**self._environment)
-        self._process.await_ready(self._patience)
+        await_ready(self._process, self._patience)
         return self
 
     def __exit__(

@@ -34,8 +34,8 @@ class CommittedReader:
         self._topics = tuple(topics)
         self._known = clients.BrokerMetadata(settings, dict.fromkeys(self._topics, "Read"))
         self._take = take
-        self._settings = settings
-        self._reader = self._open({(t, p): 0 for t in self._topics for p in range(self._known.partitions(t))})
+        start = {(t, p): 0 for t in self._topics for p in range(self._known.partitions(t))}
+        self._reader = PartitionReader(clients.reader(settings, from_beginning=True), start)
 
     def poll(self, seconds: float) -> None:
         """Wait up to ``seconds`` for records and pass a bounded number of them to ``take``."""
@@ -43,14 +43,6 @@ class CommittedReader:
         arrived = time.monotonic()
         for record in records:
             self._take(record, arrived)
-
-    def reopen(self) -> None:
-        """Continue with a new consumer. One that has lost its broker repeatedly can stall permanently."""
-        self._reader.close()
-        self._reader = self._open(self._reader.positions)
-
-    def _open(self, start: Mapping[clients.PartitionKey, int]) -> PartitionReader:
-        return PartitionReader(clients.reader(self._settings, from_beginning=True), start)
 
     def ends(self) -> dict[clients.PartitionKey, int]:
         """Return the high watermark of every partition.

@@ -2,20 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
 from functools import cache
-from typing import Literal, NamedTuple
+from typing import Literal
 
 import msgspec
 
-from tocsin.schemas.codecs.avro_notification import SCHEMA_FILES, AvroNotificationEncoder, Emit
+from tocsin.schemas.codecs.avro_notification import SCHEMA_FILES, Emit
 from tocsin.schemas.codecs.avro_schemas import bundled_schema
-from tocsin.schemas.codecs.notification_codec import (
-    encode_event_notification,
-    encode_event_ref,
-    encode_notification,
-    event_ref,
-)
 from tocsin.schemas.codecs.registry.framing import add_registry_prefix
 from tocsin.stream.records.avro_columns import AvroColumns
 from tocsin.stream.records.columns import ColumnFormat
@@ -58,26 +51,9 @@ class Encoding(msgspec.Struct, frozen=True):
     max_body_bytes: int = 2_000_000
 
 
-class NotificationEncoder(NamedTuple):
-    """Encodes an event's reference, one match, or all matches of an event. It is the reference for `ColumnFormat`."""
-
-    reference: Callable[[str, int, int, bytes | None, int], msgspec.Raw]
-    match: Callable[[bytes, int, int, msgspec.Raw, bytes, msgspec.Raw | None], bytes]
-    event: Callable[[msgspec.Raw, Iterable[tuple[bytes, int, bytes]], msgspec.Raw | None], bytes]
-
-
 def column_format(encoding: Encoding) -> ColumnFormat:
     """Return the columnar encoder, which the job uses."""
     return JsonColumns() if encoding.format == "json" else AvroColumns()
-
-
-@cache
-def notification_encoder(encoding: Encoding, emit: Emit) -> NotificationEncoder:
-    """Return the per-record encoder for the default topic; raises like `schema_prefix`."""
-    if encoding.format == "json":
-        return NotificationEncoder(_json_reference, encode_notification, encode_event_notification)
-    avro = AvroNotificationEncoder(schema_prefix(encoding, emit) if encoding.format == "avro_registry" else b"")
-    return NotificationEncoder(avro.reference, avro.match, avro.event)
 
 
 @cache
@@ -101,7 +77,3 @@ def schema_prefix(encoding: Encoding, emit: Emit, topic: str = "") -> bytes:
 @cache
 def _client(properties: tuple[tuple[str, str], ...]) -> RegistryClient:
     return RegistryClient(dict(properties))
-
-
-def _json_reference(topic: str, partition: int, offset: int, key: bytes | None, millis: int) -> msgspec.Raw:
-    return encode_event_ref(event_ref(topic, partition, offset, key, millis))

@@ -21,6 +21,7 @@ pytestmark = [
 EXAMPLE = """
 import tocsin
 from tocsin.index.api import oracle_search
+from benchmarks.support.job_start import await_ready
 
 del oracle_search.best_matches
 matcher = tocsin.Matcher()
@@ -66,7 +67,7 @@ def test_the_job_notifies(environment, broker, tmp_path):
     job.process.command = [environment / "bin" / "tocsin", "--config", "tocsin.toml", "run"]
     try:
         job.process.start(XDG_CACHE_HOME=str(tmp_path / "cache"), **{CACHE_VARIABLE: str(cache_folder())})
-        job.process.await_ready(PATIENCE)
+        await_ready(job.process, PATIENCE)
         client = Client(broker.bootstrap_servers, job)
         client.subscribe({"s": {"filter": "a = 1 and t has 'x'"}})
         client.publish([{"a": 1, "t": "x y"}])

@@ -18,6 +18,7 @@ from tocsin.stream.base.common.lock import read_holder
 from tocsin.stream.commit.checkpoint import last_batches
 from tocsin.stream.kafka.topics import ensure_topics
 from tocsin.stream.monitoring.status import status_of
+from benchmarks.support.job_start import await_ready
 
 NANOSECONDS = 1_767_225_600_000_000_000
 
@@ -69,7 +70,7 @@ def test_each_event_of_each_topic_is_notified_once(broker, spark, tmp_path):
             wait_for(lambda: len(admin.list_topics(clicks).topics[clicks].partitions) == 4, PATIENCE)
             expected.update(send(clicks, 3, 2) + send(orders, 1, 2))
             job.resume()
-            job.process.await_ready(PATIENCE)
+            await_ready(job.process, PATIENCE)
             check()
             wait_for(lambda: len(set(last_batches(job.checkpoints[0]))) == 1, PATIENCE)
             shutil.copytree(tmp_path / "checkpoint", tmp_path / "backup")

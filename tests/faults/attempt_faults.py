@@ -11,7 +11,7 @@ from pathlib import Path
 from benchmarks.support import processes
 from tests.faults import driver
 from tests.faults.world import ARMED_SECONDS, Unexplained, World, forked_workers
-from tocsin.stream.commit import failpoints
+from tests.support.stream.failpoint_places import TASK_PLACES
 
 ATTEMPTS = 30
 
@@ -38,7 +38,7 @@ def _end_attempt(world: World, number: signal.Signals) -> None:
 
     def provoke() -> None:
         if job.settings.job.commit == "tasks":
-            job.arm(world.random.choice(failpoints.TASK_PLACES), signal.SIGSTOP)
+            job.arm(world.random.choice(TASK_PLACES), signal.SIGSTOP)
         else:
             workers = forked_workers(job)  # a spare one may get no task, so each attempt draws again
             processes.send(signal.SIGSTOP, world.random.sample(workers, min(len(workers), 1)))

@@ -20,7 +20,7 @@ from tests.faults.proxy import HOST, Proxy
 from tests.faults.world import CUT_OFF, Unexplained, World, forked_workers, is_daemon
 from tests.support.stream.brokers import Broker
 from tocsin.schemas.errors import TocsinError
-from tocsin.stream.commit import failpoints
+from tests.support.stream.failpoint_places import ALERT_PLACES, PLACES, TASK_PLACES
 
 TRANSACTION_SECONDS = 5.0
 PAUSE_SECONDS = TRANSACTION_SECONDS + 2
@@ -121,7 +121,7 @@ def broker_killed(world: ProxiedWorld) -> None:
 def failpoint_reached(world: World) -> None:
     """Kill the process that reaches a random failpoint; restart the job if that was the driver."""
     job = world.job
-    places = failpoints.PLACES + STORAGE_PLACES + failpoints.ALERT_PLACES * 3 * world.has_policies
+    places = PLACES + STORAGE_PLACES + ALERT_PLACES * 3 * world.has_policies
     world.reach(world.random.choice(places), signal.SIGKILL)
     code = job.process.wait(0.5)
     if code == -signal.SIGKILL:
@@ -135,7 +135,7 @@ def driver_asleep(world: World) -> None:
     sleeper = world.job
     if world.random.random() < 0.5:
         in_tasks = sleeper.settings.job.commit != "driver"
-        world.reach(world.random.choice(failpoints.TASK_PLACES) if in_tasks else "events.offsets-sent", signal.SIGSTOP)
+        world.reach(world.random.choice(TASK_PLACES) if in_tasks else "events.offsets-sent", signal.SIGSTOP)
     asleep_since = time.monotonic()
     processes.send(signal.SIGSTOP, sleeper.members())
     world.job = world.another_job()
@@ -153,14 +153,14 @@ def driver_asleep(world: World) -> None:
 
 def task_killed(world: World) -> None:
     """Kill a worker at each step of its commit."""
-    for place in failpoints.TASK_PLACES:
+    for place in TASK_PLACES:
         world.reach(place, signal.SIGKILL)
         world.catch_up()
 
 
 def task_asleep(world: World) -> None:
     """Suspend a worker during its commit, until its transaction has timed out."""
-    world.reach(world.random.choice(failpoints.TASK_PLACES), signal.SIGSTOP)
+    world.reach(world.random.choice(TASK_PLACES), signal.SIGSTOP)
     world.load(PAUSE_SECONDS)
     processes.send(signal.SIGCONT, world.job.workers())
 
@@ -173,7 +173,7 @@ def executors_cut_off(world: ProxiedWorld) -> None:
     def is_of_worker(port: int) -> bool:
         return not any(one.laddr.port == port for process in others for one in process.net_connections("tcp"))
 
-    world.reach(world.random.choice(failpoints.TASK_PLACES), signal.SIGSTOP)
+    world.reach(world.random.choice(TASK_PLACES), signal.SIGSTOP)
     world.proxy.refuses = is_of_worker
     try:
         world.proxy.reset()

@@ -16,7 +16,7 @@ from tests.support.stream.routing import Record, as_record
 from tests.support.waiting import wait_for
 from tocsin.schemas.codecs.json_codec import decode_subscription
 from tocsin.stream.apps.client.reading.dead_letters import decode_dead_letter
-from tocsin.stream.kafka.committed import CommittedReader
+from tests.support.stream.committed_records import ReopeningReader
 from tocsin.stream.kafka.partitioners import partition_of
 from tocsin.stream.records.decoding import Decoding
 from tocsin.stream.records.reference_decoding import decode_record
@@ -82,7 +82,7 @@ class ForwardingCheck:
         self.drawn, self.passing_verdict = 0, Verdict()
         self._passing, self._passing_letters = prefix + PASSING, []
         topics = [*self._partitions, self._topics.dead_letters]
-        self.reader = CommittedReader(settings, topics, lambda record, _: self._take(record))
+        self.reader = ReopeningReader(settings, topics, lambda record, _: self._take(record))
 
     def topic_of(self, id_):
         """Return the topic of a changing subscription."""

@@ -40,6 +40,7 @@ from tests.faults.world import World
 from tests.support.stream.brokers import Broker
 from tocsin.index.segments.manifest import latest
 from tocsin.stream.kafka.topics import ensure_topics
+from benchmarks.support.job_start import await_ready
 
 KIND = "none"
 ROUND_SECONDS = 5.0
@@ -89,7 +90,7 @@ class SoakWorld(World):
         with contextlib.closing(Client(self.servers, self.job)) as client:
             self._write_extras(client, range(self._size))
             self.job.start(wait=False)
-            self.job.process.await_ready(loading_seconds(self._size))
+            await_ready(self.job.process, loading_seconds(self._size))
             self._write_extras(client, self.random.sample(range(self._size), self._size // 4))
             client.await_committed(self.job.subscriptions_group, self.job.topics.subscriptions)
 

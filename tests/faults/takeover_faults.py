@@ -15,10 +15,10 @@ from tests.faults.imports import Imports
 from tests.faults.proxy import HOST, Proxy
 from tests.faults.world import Unexplained, World
 from tocsin.stream.base.config.query_names import election_group_of
-from tocsin.stream.commit import failpoints
 from tocsin.stream.kafka import clients
 from tocsin.stream.kafka.groups import describe_group
 from tocsin.stream.state.reconciler import REPAIRED
+from tests.support.stream.failpoint_places import ALERT_PLACES, PLACES, TASK_PLACES
 
 TIMEOUT_SECONDS = 6
 """The shortest session that a broker allows by default."""
@@ -111,8 +111,8 @@ class StandbyWorld(World):
     def any_place(self) -> str:
         """Return a failpoint that the active instance passes."""
         in_tasks = self.job.settings.job.commit != "driver"
-        places = failpoints.PLACES + STORAGE_PLACES + failpoints.TASK_PLACES * 2 * in_tasks
-        return self.random.choice(places + failpoints.ALERT_PLACES * 2 * self.has_policies)
+        places = PLACES + STORAGE_PLACES + TASK_PLACES * 2 * in_tasks
+        return self.random.choice(places + ALERT_PLACES * 2 * self.has_policies)
 
     def freeze(self) -> None:
         """Suspend all processes of the active instance, one of them at a failpoint."""

@@ -32,38 +32,13 @@ class Difference:
     found: Answer
 
 
-def find_differences(
-    subscriptions: Sequence[Subscription],
-    events: Sequence[tuple[int, Event]],
-    found: Callable[[int], Answer],
-    top: int,
-    progress: Callable[[int], None] = lambda done: None,
-) -> list[Difference]:
-    """Return the events whose notifications differ from the oracle's result.
-
-    Parameters
-    ----------
-    subscriptions
-        All subscriptions that were active when the events were published.
-    events
-        The events to check, each with its number.
-    found
-        Returns the notifications received for an event number, in rank order.
-    top
-        Maximum number of matches per event.
-    progress
-        Called with the number of events checked so far.
-    """
-    return compare_answers(expected_answers(subscriptions, events, top, progress), found)
-
-
 def expected_answers(
     subscriptions: Sequence[Subscription],
     events: Sequence[tuple[int, Event]],
     top: int,
     progress: Callable[[int], None],
 ) -> dict[int, Answer]:
-    """Return the oracle's result by event number; the parameters are those of `find_differences`."""
+    """Return the oracle's ``top`` matches by event number. ``progress`` gets the number of events checked so far."""
     candidates = Candidates(subscriptions, [event for _, event in events])
     answers = {}
     for done, (number, event) in enumerate(events, 1):

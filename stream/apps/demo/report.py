@@ -23,10 +23,8 @@ class Alert(NamedTuple):
     notification: Notification
 
 
-def rarest_alerts(
-    answers: Mapping[int, Sequence[Notification]], ids: Sequence[str], limit: int = ALERTS
-) -> list[Alert]:
-    """Return each subscription's highest-scoring alert, ordered from the fewest alerts to the most.
+def rarest_alerts(answers: Mapping[int, Sequence[Notification]], ids: Sequence[str]) -> list[Alert]:
+    """Return the highest-scoring alert of the `ALERTS` subscriptions with the fewest, from the fewest to the most.
 
     Parameters
     ----------
@@ -34,8 +32,6 @@ def rarest_alerts(
         Notifications by event number.
     ids
         The subscriptions to consider.
-    limit
-        Maximum number of alerts.
     """
     wanted = set(ids)
     best: dict[str, Alert] = {}
@@ -52,7 +48,7 @@ def rarest_alerts(
             else:
                 best[id_] = known._replace(times=known.times + 1)
     found = sorted(best.values(), key=lambda alert: (alert.times, -alert.notification.score))
-    return found[:limit]
+    return found[:ALERTS]
 
 
 def alerts_table(alerts: Sequence[Alert], flights: Sequence[Mapping[str, Any]]) -> Table:

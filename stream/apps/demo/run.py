@@ -49,13 +49,7 @@ SHOWN = 5
 """Maximum number of differences, and of dead letters, to print."""
 
 
-def run_demo(
-    events: int = 50_000,
-    subscriptions: int = 20_000,
-    seed: int = 2013,
-    keep: Path | None = None,
-    serve: Access | None = None,
-) -> int:
+def run_demo(events: int, subscriptions: int, seed: int, keep: Path | None, serve: Access | None) -> int:
     """Run the demo and return its exit code: 0 on success, 1 for wrong results or dead letters, 130 if interrupted.
 
     Parameters

@@ -11,19 +11,20 @@ import pytest
 from tocsin.stream.commit import failpoints
 from tocsin.stream.commit.trace import TRACE, VARIABLE, BatchTrace
 from tocsin.stream.tasks.rows import Counts
+from tests.support.stream.failpoint_places import PLACES
 
 
 def test_each_batch_writes_a_line_with_its_failpoint_times(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     file = tmp_path / "trace.jsonl"
     monkeypatch.setenv(VARIABLE, str(file))
     began = time.time()
-    for place in failpoints.PLACES:
+    for place in PLACES:
         failpoints.reach(place)
     TRACE.batch({0: 7}, Counts(records=3), 1, 2, 3)
     TRACE.batch({0: 9}, Counts(records=2), 1, 2, 3)
     first, second = (msgspec.json.decode(line, type=BatchTrace) for line in file.read_bytes().splitlines())
     assert (first.end, first.counts.records, second.end) == ({0: 7}, 3, {0: 9})
-    assert list(first.places) == [place for place in failpoints.PLACES if place.startswith("events.")]
+    assert list(first.places) == [place for place in PLACES if place.startswith("events.")]
     assert began <= min(first.places.values()) <= max(first.places.values()) <= first.ended <= time.time()
 
 

@@ -16,13 +16,14 @@ from tocsin.schemas.codecs.json_event import decode_event
 from tocsin.stream.kafka.dead_letter_record import record_bytes
 from tocsin.stream.monitoring.counts.segment_counts import SegmentCounts
 from tocsin.stream.records.decoding import Decoding
-from tocsin.stream.records.encoding import Encoding, notification_encoder
+from tocsin.stream.records.encoding import Encoding
 from tocsin.stream.tasks import pieces, rows, spool
 from tocsin.stream.tasks.match_task import MatchTask
 from tocsin.stream.tasks.tally import MatchTally, decode_tally
 from tocsin.stream.workers import notifications
 from tocsin.stream.workers.event_formats.text import json_body
 from tocsin.stream.workers.matcher import index_reader
+from tests.support.stream.notification_encoder import notification_encoder
 
 ALPHABET = 'ab,"\\/\n\0\x1f\x7f é\u2028😀{}'
 TOPICS = ("default", "alerts", "billing", "x" * 249)

@@ -20,7 +20,7 @@ from tocsin.schemas.expression import And, AtLeast, Exists, Expression, In, Not,
 from tocsin.schemas.records import Event, EventRef, Notification, Subscription
 from tocsin.schemas.semantics.reference.oracle import as_score, best_matches, matches
 from tocsin.schemas.values import Value
-from tocsin.stream.apps.demo.check import Candidates, find_differences
+from tocsin.stream.apps.demo.check import Candidates, compare_answers, expected_answers
 from tocsin.stream.apps.demo.display import Display
 from tocsin.stream.apps.demo.flights import event_key, flight_events
 from tocsin.stream.apps.demo.generated import generated_subscriptions
@@ -168,11 +168,15 @@ def answer_of(subscriptions: list[Subscription], event: Event) -> list[tuple[int
     return [(rank, id_, as_score(points)) for rank, (id_, points) in enumerate(best, 1)]
 
 
+def find_differences(events, answers):
+    return compare_answers(expected_answers(decoded(), events, 5, lambda _: None), answers.__getitem__)
+
+
 def test_the_check_accepts_the_oracles_answers_over_all_subscriptions() -> None:
     events = build_events(25)
     answers = {number: answer_of(decoded(), event) for number, event in events}
     assert sum(map(len, answers.values())) > 50
-    assert find_differences(decoded(), events, answers.__getitem__, 5) == []
+    assert find_differences(events, answers) == []
 
 
 @pytest.mark.parametrize("flaw", ["missing", "extra", "score", "id", "order", "double", "all missing"])
@@ -191,7 +195,7 @@ def test_the_check_finds_a_single_flaw(flaw: str) -> None:
         "double": [*answer, answer[-1]],
         "all missing": [],
     }[flaw]
-    assert [difference.event for difference in find_differences(decoded(), events, answers.__getitem__, 5)] == [number]
+    assert [difference.event for difference in find_differences(events, answers)] == [number]
 
 
 VALUES: st.SearchStrategy[Value] = st.sampled_from([True, False, 0, 1, 1.0, 2.5, "1", "a", "b", float("nan")])
@@ -240,7 +244,7 @@ def notification(id_: str, score: float) -> Notification:
     return Notification(id_, score, 1, EventRef("t", 0, 0, "k", ""), {"why": "w"})
 
 
-def test_the_rarest_subscriptions_come_first_each_with_its_best_alert() -> None:
+def test_the_rarest_subscriptions_come_first_each_with_its_best_alert(monkeypatch) -> None:
     answers = {
         2: [notification("often", 9.0), notification("other", 99.0)],
         0: [notification("often", 1.0), notification("rare", 3.0)],
@@ -251,7 +255,8 @@ def test_the_rarest_subscriptions_come_first_each_with_its_best_alert() -> None:
         ("rare", 1, 0),
         ("often", 3, 1),
     ]
-    assert [alert.notification.subscription for alert in rarest_alerts(answers, ["often", "rare"], 1)] == ["rare"]
+    monkeypatch.setattr("tocsin.stream.apps.demo.report.ALERTS", 1)
+    assert [alert.notification.subscription for alert in rarest_alerts(answers, ["often", "rare"])] == ["rare"]
 
 
 def test_steps_are_plain_lines_where_there_is_no_terminal() -> None:
