@@ -41,7 +41,7 @@ from tocsin.schemas.errors import TocsinError
 from tocsin.stream.base.config.settings import Settings, load_settings
 from tocsin.stream.base.jvm.broker import Broker
 from tocsin.stream.driver.job_process import JobProcess
-from tocsin.stream.kafka import clients
+from tocsin.stream.kafka import client_config
 from tocsin.stream.kafka.topics import ensure_topics
 
 SEED = 1
@@ -141,7 +141,7 @@ def measure(bootstrap: str, folder: Path, size: int, rounds: int) -> Iterator[tu
 
 
 def _publish(settings: Settings, size: int) -> None:
-    producer = Producer(clients.producer(settings) | {"queue.buffering.max.messages": 2 * SLICE})
+    producer = Producer(client_config.producer(settings) | {"queue.buffering.max.messages": 2 * SLICE})
     for first in range(0, size, SLICE):
         for id_, body in records(SEED, first, min(SLICE, size - first), text=True):
             producer.produce(settings.topics.subscriptions, body, id_)
@@ -153,7 +153,7 @@ def _publish(settings: Settings, size: int) -> None:
 @contextmanager
 def _updates(settings: Settings, size: int) -> Iterator[None]:
     """Write one of the subscriptions again each second."""
-    producer = Producer(clients.producer(settings))
+    producer = Producer(client_config.producer(settings))
     written = itertools.cycle(list(records(SEED, 0, min(size, 1000), text=True)))
 
     def write() -> None:

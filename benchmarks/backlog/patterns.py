@@ -22,7 +22,7 @@ from tocsin import Matcher
 from tocsin.schemas.errors import TocsinError
 from tocsin.stream.apps.demo.workload import Workload
 from tocsin.stream.base.common.offsets import Offsets, distance
-from tocsin.stream.kafka import clients
+from tocsin.stream.kafka import client_config, clients
 from tocsin.stream.kafka.ranges import read_range
 
 MATCHING_SHARES = {"many": 1.0, "few": 0.01}
@@ -115,7 +115,7 @@ def _written(bench: RunningJob, topic: str) -> Iterator[list[Message]]:
     records, start = list[Message](), _ends(bench, topic)
     yield records
     for partition, end in _ends(bench, topic).items():
-        for part in read_range(clients.reader(bench.job.settings), topic, partition, start[partition], end):
+        for part in read_range(client_config.reader(bench.job.settings), topic, partition, start[partition], end):
             records += part
 
 

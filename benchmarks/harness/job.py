@@ -13,17 +13,17 @@ import msgspec
 import psutil
 from confluent_kafka import Consumer, Producer, TopicPartition
 
+from benchmarks.support.job_start import await_ready
 from benchmarks.support.processes import tree_of
 from benchmarks.support.releases import ROOT, job_command
 from tocsin.stream.base.config.query_names import EVENTS, group_of
 from tocsin.stream.base.config.settings import Settings, load_settings
 from tocsin.stream.commit.trace import VARIABLE
 from tocsin.stream.driver.job_process import JobProcess
-from tocsin.stream.kafka import clients
+from tocsin.stream.kafka import client_config
 from tocsin.stream.kafka.producer import enqueue
 from tocsin.stream.kafka.topics import ensure_topics
 from tocsin.stream.monitoring.reporter import MetricsRecord
-from benchmarks.support.job_start import await_ready
 
 READY_SECONDS = 300.0
 MIN_LOAD_RATE = 1_000
@@ -83,7 +83,7 @@ class BenchJob:
         ]
         self.settings = load_settings(None, overrides)
         ensure_topics(self.settings)
-        self._group = Consumer(clients.group_reader(self.settings, group_of(self.settings, EVENTS)))
+        self._group = Consumer(client_config.group_reader(self.settings, group_of(self.settings, EVENTS)))
         # Not in the repository, because a release's workers import from their working directory.
         self._process = JobProcess(self.settings, folder, working_folder=folder)
         if release is not None:
@@ -95,7 +95,7 @@ class BenchJob:
 
     def subscribe(self, bodies: dict[str, bytes]) -> None:
         """Publish subscriptions to the subscriptions topic."""
-        producer = Producer(clients.producer(self.settings))
+        producer = Producer(client_config.producer(self.settings))
         for id_, body in bodies.items():
             enqueue(producer, producer.poll, self.settings.topics.subscriptions, body, id_)
             producer.poll(0)

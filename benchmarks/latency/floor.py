@@ -11,7 +11,7 @@ from confluent_kafka.admin import NewTopic
 
 from benchmarks.harness.load import consumer
 from tocsin.stream.base.config.settings import Settings
-from tocsin.stream.kafka import clients
+from tocsin.stream.kafka import client_config, clients
 
 TRANSACTIONS = 100
 NAME = "tocsin-bench-floor"
@@ -24,11 +24,11 @@ def transaction_floor(settings: Settings) -> dict[str, float]:
 
     The producer and the group use the job's configuration, and the consumer uses the latency probe's.
     """
-    producer = Producer(clients.transactional_producer(settings, NAME))
+    producer = Producer(client_config.transactional_producer(settings, NAME))
     producer.init_transactions(60)
     admin = clients.admin(settings)
     admin.create_topics([NewTopic(NAME, 1, 1)])[NAME].result(30)
-    group = Consumer(clients.group_reader(settings, NAME))
+    group = Consumer(client_config.group_reader(settings, NAME))
     reader = consumer(settings.kafka.bootstrap_servers)
     reader.assign([TopicPartition(NAME, 0, 0)])
     metadata = group.consumer_group_metadata()

@@ -47,7 +47,7 @@ from tocsin.index.updates.rebuilds.compaction import due_merges
 from tocsin.schemas.errors import TocsinError
 from tocsin.schemas.records import Notification
 from tocsin.stream.base.jvm.broker import Broker
-from tocsin.stream.kafka import clients
+from tocsin.stream.kafka import client_config
 
 SLICE = 250_000
 AHEAD = 1_500_000
@@ -173,7 +173,7 @@ def _cpu_seconds(usage: Usage, broker: Broker) -> Counter[str]:
 def _load(job: BenchJob, workload: KeywordLoad, options: argparse.Namespace, outcome: Outcome) -> None:
     """Publish subscriptions until a limit is reached, and wait for the job to index the last of them."""
     index, topic = Path(job.settings.job.index_dir), job.settings.topics.subscriptions
-    producer = Producer(clients.producer(job.settings) | {"linger.ms": 50, "delivery.report.only.error": True})
+    producer = Producer(client_config.producer(job.settings) | {"linger.ms": 50, "delivery.report.only.error": True})
     began = printed = advanced = time.monotonic()
     indexed = 0
     while True:
@@ -227,7 +227,7 @@ def _await_merges(job: BenchJob, most_seconds: float, outcome: Outcome) -> None:
 
 def _time_updates(job: BenchJob, ids: Sequence[bytes]) -> dict[str, float]:
     """Return the milliseconds until replacements of these subscriptions are in the index, one at a time."""
-    index, producer, times = Path(job.settings.job.index_dir), Producer(clients.producer(job.settings)), []
+    index, producer, times = Path(job.settings.job.index_dir), Producer(client_config.producer(job.settings)), []
     producer.list_topics(job.settings.topics.subscriptions, 30)
     for id_ in ids:
         before, began = latest(index).absorbed, time.perf_counter()
@@ -251,7 +251,7 @@ def _event_rate(job: BenchJob, workload: KeywordLoad, least_seconds: float) -> f
 
 
 def _publish(job: BenchJob, events: Sequence[bytes]) -> None:
-    producer = Producer(clients.producer(job.settings) | {"queue.buffering.max.messages": len(events)})
+    producer = Producer(client_config.producer(job.settings) | {"queue.buffering.max.messages": len(events)})
     for number, event in enumerate(events):
         producer.produce(job.settings.topics.events, event, str(number))
     producer.flush()
@@ -277,7 +277,7 @@ def _await_events(job: BenchJob) -> None:
 def _check(job: BenchJob, workload: KeywordLoad) -> int:
     """Compare the sampled matches of the checked events with the oracle's, and return their number."""
     expected, topic = workload.expected(), job.settings.topics.notifications
-    with contextlib.closing(Consumer(clients.reader(job.settings) | {"enable.partition.eof": True})) as consumer:
+    with contextlib.closing(Consumer(client_config.reader(job.settings) | {"enable.partition.eof": True})) as consumer:
         partitions = [TopicPartition(topic, number) for number in range(job.settings.topics.partitions)]
         for partition in partitions:
             partition.offset = consumer.get_watermark_offsets(partition)[1]

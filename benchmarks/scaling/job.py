@@ -23,7 +23,7 @@ from benchmarks.support.releases import job_command
 from tocsin.stream.apps.demo.workload import Workload
 from tocsin.stream.base.config.settings import Settings
 from tocsin.stream.base.jvm.broker import Broker
-from tocsin.stream.kafka import clients
+from tocsin.stream.kafka import client_config, clients
 from tocsin.stream.queries.query_plans import EVENTS_PAUSE_MS, SUBSCRIPTIONS_PAUSE_MS
 
 TOP = 10
@@ -62,7 +62,7 @@ class MeteredJob:
         self._job, self._meter, self._ends = job, meter, ends
         self._events = itertools.cycle(events)
         self._partitions = job.settings.topics.partitions
-        self._producer = Producer(clients.producer(job.settings) | {"queue.buffering.max.messages": 1_000_000})
+        self._producer = Producer(client_config.producer(job.settings) | {"queue.buffering.max.messages": 1_000_000})
         self._idle = np.zeros_like(meter.read())
 
     def warm_up(self) -> None:

@@ -43,7 +43,7 @@ from tocsin.index.segments.manifest import latest
 from tocsin.stream.base.common.offsets import covers
 from tocsin.stream.base.jvm.broker import Broker
 from tocsin.stream.commit.trace import BatchTrace
-from tocsin.stream.kafka import clients
+from tocsin.stream.kafka import client_config, clients
 
 EVENTS = 2_000
 SETTLING_SECONDS = 3.0
@@ -86,7 +86,7 @@ class Run:
         """Replace subscriptions at this rate per second."""
         settings, began = self._job.settings, time.time()
         seconds = SETTLING_SECONDS + self._options.seconds
-        producer = Producer(clients.producer(settings) | {"linger.ms": 2})
+        producer = Producer(client_config.producer(settings) | {"linger.ms": 2})
         for number in range(int(rate * seconds)):
             if (early := began + number / rate - time.time()) > 0:  # even a sleep of 0 s gives the core away
                 time.sleep(early)

@@ -8,7 +8,7 @@ from confluent_kafka import Message as Record
 
 from tocsin.stream.base.config.query_names import alert_topic_of
 from tocsin.stream.base.config.settings import Settings
-from tocsin.stream.kafka import clients
+from tocsin.stream.kafka import client_config
 from tocsin.stream.kafka.consumer_probe import ConsumerProbe
 from tocsin.stream.kafka.ranges import TIMEOUT_SECONDS, PartitionReader
 from tocsin.stream.records.alert_log import SNAPSHOT_PREFIX, Message, MessageAssembler
@@ -31,7 +31,7 @@ class LogReader:
         self.skips_snapshots = True
         self._partition = alert_topic_of(settings), 0
         self._reader = PartitionReader(
-            clients.reader(settings) | {"auto.offset.reset": "error"}, {self._partition: start}
+            client_config.reader(settings) | {"auto.offset.reset": "error"}, {self._partition: start}
         )
         self._probe = ConsumerProbe(alert_topic_of(settings))
         self._assembler = MessageAssembler()

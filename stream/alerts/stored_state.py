@@ -16,7 +16,7 @@ from tocsin.stream.alerts.replay import LogReplay
 from tocsin.stream.alerts.snapshots import restore
 from tocsin.stream.base.config.query_names import ALERTS, alert_topic_of, group_of
 from tocsin.stream.base.config.settings import Settings
-from tocsin.stream.kafka import clients
+from tocsin.stream.kafka import client_config, clients
 
 
 class StoredState:
@@ -117,7 +117,9 @@ def _usable_position(settings: Settings, ends: clients.BrokerMetadata) -> Positi
 def _committed_position(settings: Settings) -> Position:
     """Return the position in the group's offsets, which is the only one that release 0.2.0 wrote."""
     name, group = alert_topic_of(settings), group_of(settings, ALERTS)
-    with closing(Consumer(clients.group_reader(settings, group) | {"isolation.level": "read_uncommitted"})) as consumer:
+    with closing(
+        Consumer(client_config.group_reader(settings, group) | {"isolation.level": "read_uncommitted"})
+    ) as consumer:
         text = clients.request_or_raise(settings, lambda: clients.committed_metadata(consumer, name), "Describe", group)
     if (position := decode_position(text)) is None:
         raise TocsinError(f"neither the alert log {name} nor the group {group} has a position; check job.name")

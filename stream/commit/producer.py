@@ -21,7 +21,7 @@ from tocsin.stream.commit.offset_metadata import format_metadata
 from tocsin.stream.commit.record_writer import Overdue, RecordWriter
 from tocsin.stream.commit.run_token import run_of
 from tocsin.stream.commit.transaction_errors import FENCED, cause_of, transaction_error
-from tocsin.stream.kafka import clients
+from tocsin.stream.kafka import client_config, clients
 from tocsin.stream.kafka.destinations import NO_DEMAND, Demand
 from tocsin.stream.kafka.output_topics import OutputTopics
 from tocsin.stream.kafka.producer import Producer
@@ -56,7 +56,7 @@ class TransactionalProducer:
     ) -> None:
         self.name = name = group_of(settings, query)
         self.metadata = self.run_token = ""
-        self.topics = OutputTopics(settings, clients.transactional_producer(settings, name))
+        self.topics = OutputTopics(settings, client_config.transactional_producer(settings, name))
         self.budget = TransactionBudget.of(settings)
         self._settings = settings
         # Tasks add to it, so unlike `metadata` it is no trace of a successor.
@@ -194,7 +194,7 @@ class TransactionalProducer:
         """
         log_step("%s: aborting the transaction", self.name)
         try:
-            self._producer.abort_transaction(clients.REQUEST_SECONDS)
+            self._producer.abort_transaction(client_config.REQUEST_SECONDS)
             if renew:
                 self._renew_id()
             with self._new_reader() as group:
@@ -235,7 +235,7 @@ class TransactionalProducer:
 
     def _new_reader(self, isolation: str = "read_committed") -> closing[Consumer]:
         """A consumer that has lived through an outage may never reconnect; see `tocsin.stream.kafka.consumer_probe`."""
-        return closing(Consumer(clients.group_reader(self._settings, self.name) | {"isolation.level": isolation}))
+        return closing(Consumer(client_config.group_reader(self._settings, self.name) | {"isolation.level": isolation}))
 
     def _renew_id(self) -> None:
         """Register an expired transactional id again, unless another producer holds it now.
@@ -261,7 +261,7 @@ class TransactionalProducer:
         """Check that no successor has replaced the run token. It may not have moved any offset yet."""
         if self.run_token:
             settings = self._settings
-            with closing(Consumer(clients.group_reader(settings, group_of(settings, SUBSCRIPTIONS)))) as group:
+            with closing(Consumer(client_config.group_reader(settings, group_of(settings, SUBSCRIPTIONS)))) as group:
                 if run_of(clients.committed_metadata(group, settings.topics.subscriptions)) != run_of(self.run_token):
                     raise KafkaException(KafkaError(KafkaError._FENCED))
 

@@ -11,7 +11,7 @@ from tocsin.stream.base.common.offsets import Offsets
 from tocsin.stream.base.config.settings import Settings
 from tocsin.stream.commit.budget import TransactionBudget
 from tocsin.stream.commit.fallback import Failure
-from tocsin.stream.kafka import clients
+from tocsin.stream.kafka import client_config
 from tocsin.stream.kafka.output_topics import OutputTopics
 
 
@@ -42,7 +42,7 @@ class CommitPlan(NamedTuple):
 
     settings: Settings
     topics: OutputTopics
-    group: clients.Configuration
+    group: client_config.Configuration
     token: str
     committed: Offsets
     end: Offsets

@@ -11,7 +11,7 @@ from confluent_kafka import Consumer, KafkaException, TopicPartition
 from tocsin.stream.base.common.threads import start_thread
 from tocsin.stream.commit.budget import TransactionBudget
 from tocsin.stream.commit.offset_metadata import read_cause
-from tocsin.stream.kafka import clients
+from tocsin.stream.kafka import client_config, clients
 
 POLL_SECONDS = 5.0
 """Most micro-batches end before the first poll."""
@@ -19,13 +19,13 @@ POLL_SECONDS = 5.0
 
 @contextmanager
 def watching_tasks(
-    group: clients.Configuration, start: dict[clients.PartitionKey, int], budget: TransactionBudget
+    group: client_config.Configuration, start: dict[clients.PartitionKey, int], budget: TransactionBudget
 ) -> Iterator[None]:
     """During the block, count the tasks' commits as steps, and notice the cause that they leave as metadata."""
     done, reached = threading.Event(), dict(start)
 
     def poll(consumer: Consumer) -> None:
-        for found in consumer.committed([TopicPartition(*key) for key in start], clients.REQUEST_SECONDS):
+        for found in consumer.committed([TopicPartition(*key) for key in start], client_config.REQUEST_SECONDS):
             if found.offset > reached[found.topic, found.partition]:
                 reached[found.topic, found.partition] = found.offset
                 budget.steps += 1

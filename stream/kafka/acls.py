@@ -11,7 +11,7 @@ from confluent_kafka.admin import AclOperation, AdminClient
 
 from tocsin.stream.base.config.query_names import EVENTS, SUBSCRIPTIONS, group_of
 from tocsin.stream.base.config.settings import Settings
-from tocsin.stream.kafka import clients
+from tocsin.stream.kafka import client_config, clients
 from tocsin.stream.kafka.errors import AUTHORIZATION_ERRORS, missing_acl_error
 from tocsin.stream.kafka.groups import describe_group
 
@@ -63,7 +63,7 @@ def _find_coordinator(settings: Settings, group: str) -> None:
 
     On a cluster that never had a group, an admin client's request about one stays unanswered, so a consumer asks first.
     """
-    consumer = Consumer(clients.group_reader(settings, group))
+    consumer = Consumer(client_config.group_reader(settings, group))
     try:
         with contextlib.suppress(KafkaException):
             consumer.committed([TopicPartition(settings.topics.event_topics[0], 0)], GROUP_SECONDS)
@@ -76,7 +76,7 @@ def _authorized_operations(topic: str, admin: AdminClient) -> set[AclOperation] 
     request = TopicCollection([topic])
     try:
         answer = admin.describe_topics(
-            request, include_authorized_operations=True, request_timeout=clients.REQUEST_SECONDS
+            request, include_authorized_operations=True, request_timeout=client_config.REQUEST_SECONDS
         )[topic].result()
     except KafkaException as error:
         if error.args[0].code() in AUTHORIZATION_ERRORS:

@@ -7,7 +7,7 @@ from confluent_kafka import KafkaException, TopicPartition
 from tocsin.schemas.errors import TocsinError
 from tocsin.stream.base.config.query_names import ALERTS, alert_topic_of, group_of
 from tocsin.stream.base.config.settings import Settings
-from tocsin.stream.kafka import clients
+from tocsin.stream.kafka import client_config, clients
 from tocsin.stream.kafka.acls import check_group_acl, check_topic_acl
 from tocsin.stream.kafka.errors import AUTHORIZATION_ERRORS
 from tocsin.stream.kafka.topic_identity import TopicIdentity, fetch_identity
@@ -41,7 +41,7 @@ def delete_records(settings: Settings, below: int) -> None:
     place = TopicPartition(alert_topic_of(settings), 0, below)
     request = clients.admin(settings)
     try:
-        for answer in request.delete_records([place], request_timeout=clients.REQUEST_SECONDS).values():
+        for answer in request.delete_records([place], request_timeout=client_config.REQUEST_SECONDS).values():
             answer.result()
     except KafkaException as error:
         remedy = "the job needs the permission Delete on that topic"

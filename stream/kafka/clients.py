@@ -1,4 +1,4 @@
-"""Broker requests for offsets and topic metadata, with retries. Also offers the names of `client_config`."""
+"""Broker requests for offsets and topic metadata, with retries."""
 
 from __future__ import annotations
 
@@ -24,34 +24,12 @@ from tocsin.stream.base.common import deadline
 from tocsin.stream.base.common.offsets import Offsets
 from tocsin.stream.base.config.secrets import resolve_table
 from tocsin.stream.base.config.settings import Settings
+from tocsin.stream.kafka import client_config
 from tocsin.stream.kafka.cleanup_calls import call_without_context
-from tocsin.stream.kafka.client_config import (
-    LOG,
-    REQUEST_SECONDS,
-    Configuration,
-    common,
-    group_reader,
-    producer,
-    reader,
-    spark_options,
-    transactional_producer,
-)
 from tocsin.stream.kafka.errors import ConnectionErrors, as_acl_error, configuration_error, unreachable_error
 from tocsin.stream.kafka.finalization import AdminClient
 from tocsin.stream.kafka.logins import is_login_error
 from tocsin.stream.kafka.token_callback import check_callback
-
-__all__ = [
-    "LOG",
-    "REQUEST_SECONDS",
-    "Configuration",
-    "common",
-    "group_reader",
-    "producer",
-    "reader",
-    "spark_options",
-    "transactional_producer",
-]
 
 Answer = TypeVar("Answer")
 
@@ -118,7 +96,7 @@ def error_type(error: KafkaError) -> type[TocsinError]:
 
 def request_seconds() -> float:
     """Return the timeout for a request, within the caller's deadline. It is never 0, which can mean no timeout."""
-    return max(0.05, deadline.left(REQUEST_SECONDS))
+    return max(0.05, deadline.left(client_config.REQUEST_SECONDS))
 
 
 def admin(settings: Settings, contact: ConnectionErrors | None = None) -> AdminClient:
@@ -129,7 +107,7 @@ def admin(settings: Settings, contact: ConnectionErrors | None = None) -> AdminC
     TocsinError
         A property in ``kafka.client`` is unknown or has an invalid value.
     """
-    configuration = common(settings)
+    configuration = client_config.common(settings)
     if contact is not None:
         contact.report = configuration.get("error_cb", contact.report)
         # A first contact has only the bootstrap addresses. Starting over with them would repeat a rejected login.

@@ -8,7 +8,7 @@ from collections.abc import Callable, Iterable, Mapping
 from confluent_kafka import Message
 
 from tocsin.stream.base.config.settings import Settings
-from tocsin.stream.kafka import clients
+from tocsin.stream.kafka import client_config, clients
 from tocsin.stream.kafka.ranges import RECORDS_AT_ONCE, RETRIED_ERRORS, PartitionReader
 
 
@@ -35,7 +35,7 @@ class CommittedReader:
         self._known = clients.BrokerMetadata(settings, dict.fromkeys(self._topics, "Read"))
         self._take = take
         start = {(t, p): 0 for t in self._topics for p in range(self._known.partitions(t))}
-        self._reader = PartitionReader(clients.reader(settings, from_beginning=True), start)
+        self._reader = PartitionReader(client_config.reader(settings, from_beginning=True), start)
 
     def poll(self, seconds: float) -> None:
         """Wait up to ``seconds`` for records and pass a bounded number of them to ``take``."""

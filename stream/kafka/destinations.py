@@ -27,7 +27,7 @@ from confluent_kafka import KafkaError, KafkaException
 
 from tocsin.schemas.errors import TocsinError
 from tocsin.stream.base.config.settings import Settings
-from tocsin.stream.kafka import clients
+from tocsin.stream.kafka import client_config, clients
 from tocsin.stream.kafka.topic_descriptions import (
     UNASSIGNED,
     UNLIMITED,
@@ -130,7 +130,7 @@ class Destinations:
         Waits between two looks for a leader. It may raise to end the wait.
     """
 
-    def __init__(self, settings: Settings, configuration: clients.Configuration) -> None:
+    def __init__(self, settings: Settings, configuration: client_config.Configuration) -> None:
         topics = settings.topics
         self.sleep: Callable[[float], None] = time.sleep
         self._configuration = configuration
@@ -164,7 +164,9 @@ class Destinations:
         while True:
             asked_at = time.monotonic()
             self._refresh(demand, watched)
-            began = max(asked_at, time.monotonic() - clients.REQUEST_SECONDS)  # the rest was a wait for all brokers
+            began = max(
+                asked_at, time.monotonic() - client_config.REQUEST_SECONDS
+            )  # the rest was a wait for all brokers
             self._update_outages(watched, timeout)
             awaited = {
                 topic: outage
@@ -296,7 +298,7 @@ def explain_blockage(settings: Settings, kept: Callable[[], TopicDescriptions] |
     if not (settings.job.forwards or permitted.prefixes):
         return []
     with suppress(KafkaException, TocsinError):
-        descriptions = TopicDescriptions(clients.common(settings)) if kept is None else kept()
+        descriptions = TopicDescriptions(client_config.common(settings)) if kept is None else kept()
         descriptions.refresh(degraded := descriptions.list_degraded(permitted.__contains__), seconds=0)
         known = descriptions.known.items()
         if absent := {topic: found.absent for topic, found in known if found.absent and topic in degraded}:

@@ -12,7 +12,7 @@ from tocsin.schemas.errors import TocsinError
 from tocsin.stream.base.common.threads import start_thread
 from tocsin.stream.base.config.query_names import state_topic_of
 from tocsin.stream.base.config.settings import Settings
-from tocsin.stream.kafka import clients
+from tocsin.stream.kafka import client_config
 from tocsin.stream.kafka.errors import as_acl_error
 
 POLL_SECONDS = 0.1
@@ -35,7 +35,7 @@ class Membership:
         self._settings, self._group = settings, group
         self._error: KafkaError | None = None
         self._leaving = threading.Event()
-        configuration = clients.group_reader(settings, group) | {
+        configuration = client_config.group_reader(settings, group) | {
             "group.protocol": "classic",
             "partition.assignment.strategy": "cooperative-sticky",  # a new member takes no partition from another
             "session.timeout.ms": round(1000 * settings.job.standby_timeout_seconds),

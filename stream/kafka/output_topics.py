@@ -14,7 +14,7 @@ from tocsin.schemas.records import DeadLetter
 from tocsin.stream.base.common.wording import LogFunction
 from tocsin.stream.base.config.query_names import alert_topic_of, state_topic_of
 from tocsin.stream.base.config.settings import Settings
-from tocsin.stream.kafka import clients
+from tocsin.stream.kafka import client_config, clients
 from tocsin.stream.kafka.dead_letter_record import Headers, header_bytes, record_bytes
 from tocsin.stream.kafka.destinations import Destinations
 from tocsin.stream.kafka.topic_descriptions import Rejection
@@ -89,12 +89,12 @@ class OutputTopics:
         The state of those topics.
     """
 
-    def __init__(self, settings: Settings, producer: clients.Configuration) -> None:
+    def __init__(self, settings: Settings, producer: client_config.Configuration) -> None:
         self._settings = settings
         self.permitted = settings.permitted_topics
         self.routes = bool(settings.job.forwards or settings.topics.unmatched or self.permitted.prefixes)
         self._listed = frozenset(self.permitted.names)
-        self.destinations = Destinations(settings, clients.common(settings) if self.routes else {})
+        self.destinations = Destinations(settings, client_config.common(settings) if self.routes else {})
         configs = _describe(settings)
         self._compacted = {topic for topic, config in configs.items() if config.compacted}
         own = int(producer["message.max.bytes"])

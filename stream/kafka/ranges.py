@@ -12,7 +12,7 @@ from tocsin.schemas.errors import TocsinError
 from tocsin.schemas.state_errors import RetriableError
 from tocsin.stream.base.common import deadline
 from tocsin.stream.base.common.deferred_signals import deferring_signals
-from tocsin.stream.kafka import clients
+from tocsin.stream.kafka import client_config, clients
 from tocsin.stream.kafka.clients import PartitionKey
 
 RECORDS_AT_ONCE = 5_000
@@ -48,7 +48,7 @@ class PartitionReader:
     Parameters
     ----------
     configuration
-        From `clients.reader`. Its ``auto.offset.reset`` applies to an offset that is not in the partition.
+        From `client_config.reader`. Its ``auto.offset.reset`` applies to an offset that is not in the partition.
     start
         The first offset of each partition, or ``OFFSET_BEGINNING``.
     optional
@@ -62,7 +62,9 @@ class PartitionReader:
         The optional topics for which a permission was found missing.
     """
 
-    def __init__(self, configuration: clients.Configuration, start: Positions, optional: Collection[str] = ()) -> None:
+    def __init__(
+        self, configuration: client_config.Configuration, start: Positions, optional: Collection[str] = ()
+    ) -> None:
         self.positions = dict(start)
         self.denied: set[str] = set()
         self._optional = optional
@@ -72,7 +74,7 @@ class PartitionReader:
         self._consumer = self._open_consumer()
 
     def replace_consumer_if(
-        self, condition: Callable[[Consumer], bool], credentials: Callable[[], clients.Configuration] = dict
+        self, condition: Callable[[Consumer], bool], credentials: Callable[[], client_config.Configuration] = dict
     ) -> None:
         """Continue after the last records with a new consumer if the condition holds for the present one."""
         if condition(self._consumer):
@@ -169,7 +171,7 @@ class PartitionReader:
 
 
 def read_ranges(
-    configuration: clients.Configuration, ranges: Mapping[PartitionKey, range], seconds: float
+    configuration: client_config.Configuration, ranges: Mapping[PartitionKey, range], seconds: float
 ) -> Iterator[list[Message]]:
     """Yield all committed records in the ranges, or raise like `PartitionReader.read_to`."""
     ranges = {key: offsets for key, offsets in ranges.items() if offsets}
@@ -182,7 +184,7 @@ def read_ranges(
 
 
 def read_range(
-    configuration: clients.Configuration, topic: str, partition: int, begin: int, end: int
+    configuration: client_config.Configuration, topic: str, partition: int, begin: int, end: int
 ) -> Iterator[list[Message]]:
     """Yield all committed records at offsets ``begin <= offset < end``. Compaction and transactions can leave gaps.
 

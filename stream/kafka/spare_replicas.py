@@ -15,7 +15,7 @@ from confluent_kafka import KafkaException
 
 from tocsin.stream.base.common.wording import LogFunction
 from tocsin.stream.base.config.settings import Settings
-from tocsin.stream.kafka import clients
+from tocsin.stream.kafka import client_config
 from tocsin.stream.kafka.destinations import LIMITS_SECONDS, name_topics
 from tocsin.stream.kafka.topic_descriptions import TopicDescriptions
 
@@ -39,7 +39,7 @@ class SpareReplicaCheck:
         if (self._settings.job.forwards or self._permitted.prefixes) and time.monotonic() >= self._due:
             self._due = time.monotonic() + LIMITS_SECONDS  # also after a failure, which can be a lasting refusal
             with suppress(KafkaException):  # the last answer stands
-                self._descriptions = self._descriptions or TopicDescriptions(clients.common(self._settings))
+                self._descriptions = self._descriptions or TopicDescriptions(client_config.common(self._settings))
                 self._found = self._descriptions.list_without_spare(self._is_destination)
             new = sorted(set(self._found) - self._warned)
             self._warned.update(new)

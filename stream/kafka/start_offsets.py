@@ -7,7 +7,7 @@ from confluent_kafka.admin import AdminClient, OffsetSpec
 
 from tocsin.schemas.functions.instants import parse_instant
 from tocsin.stream.base.common.offsets import Offsets
-from tocsin.stream.kafka import clients
+from tocsin.stream.kafka import client_config, clients
 
 
 def start_offsets(ends: clients.BrokerMetadata, topic: str, start: str) -> Offsets:
@@ -35,7 +35,7 @@ def start_offsets(ends: clients.BrokerMetadata, topic: str, start: str) -> Offse
 def _search(admin: AdminClient, topic: str, millis: int, end: Offsets) -> Offsets:
     request = {TopicPartition(topic, partition): OffsetSpec.for_timestamp(millis) for partition in end}
     answers = admin.list_offsets(
-        request, isolation_level=IsolationLevel.READ_COMMITTED, request_timeout=clients.REQUEST_SECONDS
+        request, isolation_level=IsolationLevel.READ_COMMITTED, request_timeout=client_config.REQUEST_SECONDS
     )
     found = {place.partition: answer.result().offset for place, answer in answers.items()}
     if min(found.values()) < OFFSET_END:  # after a connection reset, librdkafka reports an invalid offset as a success

@@ -19,7 +19,7 @@ from confluent_kafka import (
 from confluent_kafka.admin import AclOperation, ConfigResource, OffsetSpec, ResourceType
 
 from tocsin.stream.base.common import deadline
-from tocsin.stream.kafka import clients
+from tocsin.stream.kafka import client_config, clients
 from tocsin.stream.kafka.finalization import AdminClient
 
 UNLIMITED = 2**63 - 1
@@ -130,7 +130,7 @@ class TopicDescriptions:
         The descriptions.
     """
 
-    def __init__(self, configuration: clients.Configuration) -> None:
+    def __init__(self, configuration: client_config.Configuration) -> None:
         self.known: dict[str, Destination] = {}
         self._fetched_at: dict[str, float] = {}
         self._limits_fetched_at: dict[str, float] = {}
@@ -152,7 +152,7 @@ class TopicDescriptions:
             The error is not transient, or has lasted for ``seconds``; see `clients.retry_transient`.
         """
         timeout = FIRST_TIMEOUT_SECONDS + SECONDS_PER_TOPIC * len(topics)
-        longest = max(timeout, clients.REQUEST_SECONDS)
+        longest = max(timeout, client_config.REQUEST_SECONDS)
 
         def attempt() -> None:
             nonlocal timeout

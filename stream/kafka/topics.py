@@ -14,16 +14,8 @@ from tocsin.schemas.state_errors import RetriableError
 from tocsin.stream.base.common.wording import LogFunction
 from tocsin.stream.base.config.query_names import alert_topic_of, state_topic_of
 from tocsin.stream.base.config.settings import Settings
-from tocsin.stream.kafka.clients import (
-    LOG,
-    REQUEST_SECONDS,
-    RETRY_SECONDS,
-    BrokerMetadata,
-    admin,
-    connect,
-    error_type,
-    request_or_raise,
-)
+from tocsin.stream.kafka.client_config import LOG, REQUEST_SECONDS
+from tocsin.stream.kafka.clients import RETRY_SECONDS, BrokerMetadata, admin, connect, error_type, request_or_raise
 from tocsin.stream.kafka.errors import as_acl_error, unreachable_error
 
 DAY_MS = 24 * 3_600_000

@@ -22,7 +22,7 @@ from confluent_kafka.admin import AdminClient
 from tocsin.stream.base.common.offsets import Offsets, distance
 from tocsin.stream.base.config.query_names import instance_prefix_of
 from tocsin.stream.base.config.settings import Settings
-from tocsin.stream.kafka import clients
+from tocsin.stream.kafka import client_config, clients
 from tocsin.stream.kafka.membership import Membership
 
 Role = Literal["active", "standby"]
@@ -132,7 +132,9 @@ def _read_reports(settings: Settings, ends: clients.BrokerMetadata, kept: GroupR
 
 def _read_report(settings: Settings, group: str, end: Offsets, kept: GroupReaders | None) -> _Report | None:
     topic = settings.topics.subscriptions
-    with nullcontext(kept(group)) if kept else closing(Consumer(clients.group_reader(settings, group))) as consumer:
+    with (
+        nullcontext(kept(group)) if kept else closing(Consumer(client_config.group_reader(settings, group))) as consumer
+    ):
 
         def read() -> tuple[str, Offsets]:
             return clients.committed_metadata(consumer, topic), clients.committed_offsets(consumer, topic, end)

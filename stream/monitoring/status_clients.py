@@ -11,7 +11,7 @@ from confluent_kafka import Consumer
 from tocsin.schemas.errors import TocsinError
 from tocsin.schemas.state_errors import RetriableError
 from tocsin.stream.base.config.settings import Settings
-from tocsin.stream.kafka import clients
+from tocsin.stream.kafka import client_config, clients
 from tocsin.stream.kafka.logins import login_clause
 from tocsin.stream.kafka.renewal import CredentialWatch
 from tocsin.stream.kafka.spare_replicas import SpareReplicaCheck
@@ -78,14 +78,14 @@ class OpenClients:
     @cached_property
     def descriptions(self) -> TopicDescriptions:
         """Describes the destinations."""
-        return TopicDescriptions(clients.common(self._settings))
+        return TopicDescriptions(client_config.common(self._settings))
 
     def group_reader(self, group: str) -> Consumer:
         """Return a reader of a group's offsets. An admin request could crash; see `tocsin.stream.kafka.groups`."""
         if group not in self._readers:
             # Otherwise the open transaction of a killed job would hold the answer back, as if the brokers were down.
             uncommitted = {"isolation.level": "read_uncommitted"}
-            self._readers[group] = Consumer(clients.group_reader(self._settings, group) | uncommitted)
+            self._readers[group] = Consumer(client_config.group_reader(self._settings, group) | uncommitted)
         self._used.add(group)
         self._readers[group].poll(0)  # or its log lines and errors would pile up
         return self._readers[group]

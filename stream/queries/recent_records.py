@@ -13,7 +13,7 @@ from tocsin.stream.base.common import deadline
 from tocsin.stream.base.common.offsets import Offsets, at_least, distance
 from tocsin.stream.base.config.settings import Settings
 from tocsin.stream.commit.progress import MAX_DRIVER_RECORDS
-from tocsin.stream.kafka import clients
+from tocsin.stream.kafka import client_config, clients
 from tocsin.stream.kafka.ranges import PartitionReader
 from tocsin.stream.queries.reread import to_record_batch
 
@@ -37,7 +37,7 @@ class RecentRecords:
         self._topic, self._ends = settings.topics.subscriptions, ends
         self.batch_records = settings.job.max_subscriptions_per_batch
         prefetch = {"queued.max.messages.kbytes": 4 * MAX_BYTES // 1024}
-        self._configuration = clients.reader(settings) | prefetch | {"auto.offset.reset": "error"}
+        self._configuration = client_config.reader(settings) | prefetch | {"auto.offset.reset": "error"}
         self._reader: PartitionReader | None = None
         self._position: Offsets = {}
         self._ahead: list[Message] = []  # read beyond the position

@@ -35,7 +35,7 @@ from tocsin.stream.commit.task_output import commit_partition
 from tocsin.stream.commit.task_rows import Finish, is_error
 from tocsin.stream.commit.task_watch import watching_tasks
 from tocsin.stream.commit.transaction_errors import FENCED, Fenced, describe_output, overdue_error, transaction_error
-from tocsin.stream.kafka import clients
+from tocsin.stream.kafka import client_config
 from tocsin.stream.kafka.destinations import Demand, name_topics
 from tocsin.stream.kafka.topic_descriptions import find_denied
 from tocsin.stream.queries.errors import root_cause
@@ -150,14 +150,14 @@ class TaskCommits:
         return False
 
     def _run_passes(self, passes: MatchPasses, progress: _Progress) -> None:
-        output, group = self._output, clients.group_reader(self._settings, self._output.name)
+        output, group = self._output, client_config.group_reader(self._settings, self._output.name)
         start = {self._source.locate(slot): output.committed.get(slot, 0) for slot in passes.end}
         with watching_tasks(group, start, output.budget):
             self._check_destinations([])
             for results in passes.each(self._committing(group, progress, passes.end)):
                 self._settle(progress, results)
 
-    def _committing(self, group: clients.Configuration, progress: _Progress, end: Offsets) -> Finish:
+    def _committing(self, group: client_config.Configuration, progress: _Progress, end: Offsets) -> Finish:
         # Each pass serializes the plan again, with the offsets, head starts, budget and denials as `_settle` left them.
         plan = CommitPlan(
             settings=self._settings,

@@ -16,7 +16,7 @@ from tocsin.stream.base.config.settings import Settings
 from tocsin.stream.base.jvm.jars import connector_jars, jar_folder
 from tocsin.stream.base.jvm.spark_home import spark_home
 from tocsin.stream.base.jvm.token_handler import RELOCATION, token_handler_jars
-from tocsin.stream.kafka.clients import spark_options
+from tocsin.stream.kafka.client_config import spark_options
 from tocsin.stream.spark import shims
 from tocsin.stream.spark.environment import is_local, is_submitted
 

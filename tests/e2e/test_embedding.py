@@ -29,7 +29,7 @@ from tests.support.waiting import wait_for
 from tocsin import TocsinError
 from tocsin.stream.base.common.lock import read_holder
 from tocsin.stream.commit import failpoints
-from tocsin.stream.kafka import clients
+from tocsin.stream.kafka import client_config, clients
 from tocsin.stream.kafka.topics import ensure_topics
 from tocsin.stream.queries import task_commits
 from tocsin.stream.spark import shims
@@ -230,7 +230,7 @@ def test_a_scheduled_run_matches_what_retention_has_left_and_then_fails_once(spa
     client, admin, topic = own.client, clients.admin(own.job.settings), own.job.topics.events
     client.subscribe({"plain": {"filter": "n > 0"}, "invalid": {"filter": "n >"}})
     [(partition, _), *_] = client.send_all(topic, [("one partition", '{"n": 1}')] * 5)
-    with closing(Consumer(clients.group_reader(own.job.settings, own.job.events_group))) as group:
+    with closing(Consumer(client_config.group_reader(own.job.settings, own.job.events_group))) as group:
         group.commit(offsets=[TopicPartition(topic, number, 0) for number in range(2)], asynchronous=False)
     for deleted in admin.delete_records([TopicPartition(topic, partition, 3)]).values():
         deleted.result(30)

@@ -12,7 +12,7 @@ from confluent_kafka.admin import AdminClient, NewPartitions, NewTopic
 
 from tests.e2e.harness import Client, JobUnderTest, quiet, running_job
 from tests.support.waiting import wait_for
-from tocsin.stream.kafka import clients
+from tocsin.stream.kafka import client_config
 
 
 def _rejection(job: JobUnderTest, spark: Any, **changes: Any) -> str:
@@ -120,7 +120,7 @@ def test_inconsistent_state_is_rejected_before_spark_starts(broker: Any, spark: 
         seen = len(client.found)
         admin.add_partition(topics.subscriptions)
         wait_for(lambda: admin.partitions(topics.subscriptions) == 3, 30)
-        producer = Producer(clients.producer(settings))  # the client's producer has stale metadata
+        producer = Producer(client_config.producer(settings))  # the client's producer has stale metadata
         producer.produce(topics.subscriptions, '{"filter": "a = 1"}', "new", partition=2)
         assert producer.flush(30) == 0
         client.publish([{"a": 1}])

@@ -46,11 +46,12 @@ from tocsin.stream.commit.output import TransactionalOutput
 from tocsin.stream.commit.transaction_errors import transaction_error
 from tocsin.stream.driver.standby.warm_spark import rehearse
 from tocsin.stream.kafka import acls as rights
-from tocsin.stream.kafka import clients
+from tocsin.stream.kafka import client_config, clients
 from tocsin.stream.kafka.clients import BrokerMetadata
 from tocsin.stream.kafka.errors import ConnectionErrors
 from tocsin.stream.kafka.topic_identity import fetch_identity
 from tocsin.stream.kafka.topics import ensure_topics
+from tocsin.stream.spark import connector
 
 PASSWORD = "correct horse battery"
 
@@ -502,7 +503,7 @@ def test_spark_reads_with_its_own_stores_beside_pem_files(
     assert producer.flush(30) == 0
     settings = _settings(topics, secured.mutual, **_encrypted_key(secured, tmp_path), **_java_stores(secured, tmp_path))
     assert topics.events in clients.connect(settings)
-    source = spark.read.format("kafka").options(**clients.spark_options(settings))
+    source = spark.read.format("kafka").options(**client_config.spark_options(settings))
     assert [row.value for row in source.option("subscribe", topics.events).load().collect()] == [b"sent"]
 
 
@@ -516,8 +517,8 @@ WRONG_STORE_PASSWORD = (
 @pytest.fixture
 def one_attempt(monkeypatch: pytest.MonkeyPatch) -> None:
     """Spark would repeat a failed login for a quarter of a minute."""
-    options = clients.spark_options
-    monkeypatch.setattr(clients, "spark_options", lambda settings: options(settings) | {"fetchOffset.numRetries": "1"})
+    options = client_config.spark_options
+    monkeypatch.setattr(connector, "spark_options", lambda *given: options(*given) | {"fetchOffset.numRetries": "1"})
 
 
 @pytest.mark.usefixtures("one_attempt")
@@ -566,7 +567,7 @@ def test_a_decrypted_key_is_in_no_file_command_line_or_page(
     log = {"enabled": "true", "dir": str(tmp_path), "compress": "false"}
     more |= {f"spark.spark.eventLog.{name}": value for name, value in log.items()}
     job = JobUnderTest(secured.mutual, topics, tmp_path, **more)
-    part = clients.spark_options(job.settings)["kafka.ssl.keystore.key"].splitlines()[10][:40]
+    part = client_config.spark_options(job.settings)["kafka.ssl.keystore.key"].splitlines()[10][:40]
     with started(job, secured.plain) as client:
         client.subscribe({"s": {"filter": "a = 1"}})
         client.publish([{"a": 1}])

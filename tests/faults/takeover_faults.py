@@ -14,11 +14,11 @@ from tests.faults.faults import STORAGE_PLACES, TRANSACTION_SECONDS
 from tests.faults.imports import Imports
 from tests.faults.proxy import HOST, Proxy
 from tests.faults.world import Unexplained, World
+from tests.support.stream.failpoint_places import ALERT_PLACES, PLACES, TASK_PLACES
 from tocsin.stream.base.config.query_names import election_group_of
-from tocsin.stream.kafka import clients
+from tocsin.stream.kafka import client_config, clients
 from tocsin.stream.kafka.groups import describe_group
 from tocsin.stream.state.reconciler import REPAIRED
-from tests.support.stream.failpoint_places import ALERT_PLACES, PLACES, TASK_PLACES
 
 TIMEOUT_SECONDS = 6
 """The shortest session that a broker allows by default."""
@@ -105,7 +105,7 @@ class StandbyWorld(World):
     def elected(self) -> set[str]:
         """Return the member id of the election's winner, or none during a rebalance."""
         group = election_group_of(self.job.settings)
-        found = clients.retry_transient(lambda: describe_group(self.job.settings, group, clients.REQUEST_SECONDS))
+        found = clients.retry_transient(lambda: describe_group(self.job.settings, group, client_config.REQUEST_SECONDS))
         return {member.member_id for member in found.members if member.assignment.topic_partitions}
 
     def any_place(self) -> str:

@@ -14,7 +14,7 @@ from tocsin.schemas.errors import TocsinError
 from tocsin.schemas.records import Notification
 from tocsin.stream.base.common.offsets import covers
 from tocsin.stream.base.config.settings import Settings
-from tocsin.stream.kafka import clients
+from tocsin.stream.kafka import client_config, clients
 from tocsin.stream.kafka.committed import CommittedReader
 from tocsin.stream.kafka.errors import unreachable_error
 from tocsin.stream.kafka.producer import Producer, enqueue
@@ -64,7 +64,9 @@ class Traffic:
         self._number = {key: number for number, key in enumerate(keys)}
         self._published = [0.0] * len(keys)
         self._errors: list[KafkaError] = []
-        self._producer = Producer(clients.producer(settings) | {"delivery.report.only.error": True, "linger.ms": 2})
+        self._producer = Producer(
+            client_config.producer(settings) | {"delivery.report.only.error": True, "linger.ms": 2}
+        )
         self._decode = msgspec.json.Decoder(Notification).decode
         self.answers: dict[int, list[Notification]] = defaultdict(list)
         self.alerts: list[tuple[int, Notification]] = []
@@ -154,7 +156,7 @@ class Traffic:
         with clients.BrokerMetadata(self._settings) as ends:
             end = ends.of(topic)
         name = f"{self._settings.job.name}-events"
-        group = Consumer(clients.group_reader(self._settings, name))
+        group = Consumer(client_config.group_reader(self._settings, name))
 
         def is_behind() -> bool:
             committed = clients.request_or_raise(

@@ -19,7 +19,7 @@ from tocsin.schemas.records import Event
 from tocsin.schemas.semantics.reference.alert_oracle import DEFAULT_GRACE
 from tocsin.stream.apps.client.reading.reader import explained_errors
 from tocsin.stream.base.config.settings import Settings
-from tocsin.stream.kafka import clients
+from tocsin.stream.kafka import client_config, clients
 from tocsin.stream.kafka.clients import PartitionKey, connect
 from tocsin.stream.kafka.ranges import read_ranges
 from tocsin.stream.records.alert_log import alert_time
@@ -158,7 +158,7 @@ def _retained(settings: Settings) -> Ranges:
 def _read(settings: Settings, ranges: Ranges) -> Iterator[Message]:
     """Yield the committed records in the ranges. Transactions, compaction and retention can leave gaps."""
     with explained_errors(settings, settings.topics.event_topics):
-        for records in read_ranges(clients.reader(settings, from_beginning=True), ranges, POLL_TIMEOUT_SECONDS):
+        for records in read_ranges(client_config.reader(settings, from_beginning=True), ranges, POLL_TIMEOUT_SECONDS):
             yield from records
 
 

@@ -12,7 +12,7 @@ from confluent_kafka import Consumer, TopicPartition
 from tocsin.schemas.errors import TocsinError
 from tocsin.stream.base.config.query_names import election_group_of
 from tocsin.stream.base.config.settings import Settings
-from tocsin.stream.kafka import clients
+from tocsin.stream.kafka import client_config, clients
 from tocsin.stream.kafka.groups import describe_group
 from tocsin.stream.kafka.membership import Membership
 
@@ -52,7 +52,7 @@ class Election(Membership):
         TocsinError
             The brokers do not respond.
         """
-        describe = partial(describe_group, self._settings, self._group, clients.REQUEST_SECONDS)
+        describe = partial(describe_group, self._settings, self._group, client_config.REQUEST_SECONDS)
         members = clients.request_or_raise(self._settings, describe, "Describe", self._group).members
         if self.has_resigned or not self.is_won or all(member.member_id != self._member_id for member in members):
             raise NotElected("this instance lost the election while it was taking over")

@@ -12,7 +12,7 @@ from tocsin.stream.alerts.position import AlertOutput, Position
 from tocsin.stream.base.common.wording import LogFunction
 from tocsin.stream.base.config.query_names import ALERTS, alert_topic_of, group_of
 from tocsin.stream.base.config.settings import Settings
-from tocsin.stream.kafka import clients
+from tocsin.stream.kafka import client_config, clients
 from tocsin.stream.kafka.topic_identity import TopicIdentity
 from tocsin.stream.kafka.topics import create_alert_topic
 
@@ -58,7 +58,7 @@ def open_alert_log(settings: Settings, ends: clients.BrokerMetadata, log: LogFun
 
 def _has_offsets(settings: Settings) -> bool:
     """Return whether an earlier run has applied policies, as far as this one may know."""
-    with closing(Consumer(clients.group_reader(settings, group_of(settings, ALERTS)))) as group:
+    with closing(Consumer(client_config.group_reader(settings, group_of(settings, ALERTS)))) as group:
         try:
             return bool(clients.committed_offsets(group, settings.topics.subscriptions, [0]))
         except KafkaException:

@@ -10,12 +10,12 @@ import msgspec
 
 from tocsin.index.segments.storage.permissions import PRIVATE_FOLDER, open_private
 from tocsin.schemas.errors import TocsinError
-from tocsin.stream.base.config.kafka_tables import Events
+from tocsin.stream.base.config.kafka_tables import EventFormat, Events
 from tocsin.stream.base.config.secrets import resolve_table
 from tocsin.stream.base.config.settings import Settings
 from tocsin.stream.base.jvm.java import java_home
 from tocsin.stream.kafka import client_config
-from tocsin.stream.kafka.clients import connect, spark_options
+from tocsin.stream.kafka.clients import connect
 from tocsin.stream.kafka.java_oauth import uses_oidc
 from tocsin.stream.records.decoding import (
     Decoding,
@@ -28,7 +28,6 @@ from tocsin.stream.records.encoding import MAX_RECORD_BYTES, Encoding
 from tocsin.stream.records.registry import RegistryClient
 from tocsin.stream.spark.connector import has_jvm, missing_jars
 from tocsin.stream.spark.environment import PYTHON_SETTING, check_pyspark, check_worker_python, is_local
-from tocsin.stream.base.config.kafka_tables import EventFormat
 
 SERVERS: Final = re.compile(r".*?\[?([0-9a-zA-Z%._:-]*)\]?:[0-9]+|", re.ASCII)
 """One entry of ``kafka.bootstrap_servers`` as the Java client accepts it. Unlike librdkafka, it requires a port."""
@@ -63,7 +62,7 @@ def check_settings(settings: Settings) -> None:
     subscription_decoder(subscription_decoding(settings))
     if settings.notifications.format == "avro_registry":
         RegistryClient(dict(notification_encoding(settings).registry))
-    options = spark_options(settings)
+    options = client_config.spark_options(settings)
     for name, value in options.items():
         if name.startswith("kafka.ssl.") and name.endswith(".location"):
             _check_readable(name.replace("kafka.", "kafka.java.", 1), Path(value))

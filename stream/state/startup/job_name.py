@@ -14,7 +14,7 @@ from tocsin.schemas.errors import TocsinError
 from tocsin.stream.base.config.query_names import EVENTS, group_of
 from tocsin.stream.base.config.settings import Settings
 from tocsin.stream.commit.offset_metadata import read_subscriptions_topic
-from tocsin.stream.kafka import clients
+from tocsin.stream.kafka import client_config, clients
 from tocsin.stream.kafka.errors import unreachable_error
 
 
@@ -27,7 +27,9 @@ def check_name_is_free(settings: Settings) -> None:
         They belong to another subscriptions topic, or the brokers do not respond.
     """
     # The open transaction of a running job would hold a stable answer back.
-    configuration = clients.group_reader(settings, group_of(settings, EVENTS)) | {"isolation.level": "read_uncommitted"}
+    configuration = client_config.group_reader(settings, group_of(settings, EVENTS)) | {
+        "isolation.level": "read_uncommitted"
+    }
     with closing(Consumer(configuration)) as group:
         for topic in settings.topics.event_topics:
             try:

@@ -17,7 +17,7 @@ from tocsin.stream.base.common.offsets import Offsets, SourceTopics
 from tocsin.stream.base.config.query_names import state_topic_of
 from tocsin.stream.base.config.settings import Settings
 from tocsin.stream.commit.output import TransactionalOutput
-from tocsin.stream.kafka import clients
+from tocsin.stream.kafka import client_config, clients
 from tocsin.stream.kafka.job_topics import JobTopics
 from tocsin.stream.kafka.ranges import read_range
 from tocsin.stream.tasks.rows import Kind
@@ -71,7 +71,7 @@ class StopMarker:
         """The offsets of a valid marker, by the identity of their topic. Those of 0.6.0 have only event topics."""
         topic, key = state_topic_of(self.settings), b""
         # The job has permission for its own group, although this consumer never joins it.
-        configuration = clients.reader(self.settings) | {"group.id": self.subscriptions.name}
+        configuration = client_config.reader(self.settings) | {"group.id": self.subscriptions.name}
         begin = max(self.ends.beginnings(topic)[0], self._end - TAIL_OFFSETS)
         for records in read_range(configuration, topic, 0, begin, self._end):
             key = records[-1].key() or b""

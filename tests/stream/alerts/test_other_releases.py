@@ -25,7 +25,7 @@ from tocsin.stream.alerts.snapshots import restore, snapshot_parts
 from tocsin.stream.alerts.waiting import Waiting
 from tocsin.stream.apps.cli.admin.alerts_reset import alerts_reset
 from tocsin.stream.base.config.query_names import ALERTS, alert_topic_of, group_of
-from tocsin.stream.kafka import clients
+from tocsin.stream.kafka import client_config, clients
 from tocsin.stream.records.alert_log import ChangeList, Marker, Matches, Message, Start
 
 REMEDY = "install the release that wrote it"
@@ -109,7 +109,7 @@ def test_each_release_shuts_out_the_earlier_ones_until_a_reset(job_with, monkeyp
         job.start().batch()
         assert len(job.alerts()) == 1
     log = job.start().prepared.alert_log.topic
-    with closing(Consumer(clients.group_reader(job.settings, group))) as consumer:
+    with closing(Consumer(client_config.group_reader(job.settings, group))) as consumer:
         stored = json.loads(clients.committed_metadata(consumer, topic))
     assert stored["log"] != log.id, "releases 0.2.0 and 0.3.0 start only if these are equal"
 

@@ -9,7 +9,7 @@ from tests.support.stream.own_topics import settings_of_its_own
 from tests.support.waiting import wait_for
 from tocsin.stream.base.config.query_names import state_topic_of
 from tocsin.stream.commit.output import TransactionalOutput
-from tocsin.stream.kafka import clients
+from tocsin.stream.kafka import client_config, clients
 from tocsin.stream.kafka.ranges import read_range
 from tocsin.stream.kafka.topics import ensure_state_topic, ensure_topics
 from tocsin.stream.state import changelog
@@ -32,5 +32,5 @@ def test_columns_and_tombstones_keep_their_order_across_transactions(broker, bul
         log.flush()
     with clients.BrokerMetadata(settings) as ends:
         wait_for(lambda: ends.of(topic) == ends.of_all_records(topic), 30)
-        parts = read_range(clients.reader(settings), topic, 0, 0, ends.of(topic)[0])
+        parts = read_range(client_config.reader(settings), topic, 0, 0, ends.of(topic)[0])
         assert [(record.key(), record.value()) for part in parts for record in part] == wanted

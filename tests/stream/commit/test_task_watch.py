@@ -9,7 +9,7 @@ from tests.support.waiting import wait_for
 from tocsin.stream.commit import task_watch
 from tocsin.stream.commit.budget import THROTTLED, TransactionBudget
 from tocsin.stream.commit.offset_metadata import format_metadata
-from tocsin.stream.kafka import clients
+from tocsin.stream.kafka import client_config
 from tocsin.stream.kafka.topics import ensure_topics
 
 
@@ -25,7 +25,7 @@ def test_the_watch_outlives_a_failed_login_and_notices_a_commit_with_its_cause(b
     monkeypatch.setattr(task_watch, "Consumer", log_in)
     ensure_topics(settings := settings_of_its_own(broker))
     topic, budget = settings.topics.events, TransactionBudget.of(settings)
-    group = clients.group_reader(settings, settings.job.name)
+    group = client_config.group_reader(settings, settings.job.name)
     with task_watch.watching_tasks(group, {(topic, 0): 0}, budget), closing(Consumer(group)) as task:
         task.commit(offsets=[TopicPartition(topic, 0, 5, format_metadata(settings, THROTTLED))], asynchronous=False)
         wait_for(lambda: budget.recent_cause, 60)

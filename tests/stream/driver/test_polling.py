@@ -10,7 +10,7 @@ from tests.support.waiting import wait_for
 from tocsin.stream.base.common.threads import polling
 from tocsin.stream.base.config.settings import Settings
 from tocsin.stream.driver.blockage_watch import BlockageWatch
-from tocsin.stream.kafka import clients
+from tocsin.stream.kafka import client_config
 from tocsin.stream.kafka.token_callback import TokenCallback
 from tocsin.stream.monitoring.endpoint import JobState
 from tocsin.stream.monitoring.instruments import Instruments
@@ -41,7 +41,7 @@ def test_a_hanging_token_callback_delays_neither_another_check_nor_the_end_of_th
         return "token", 2**32
 
     monkeypatch.setattr(TokenCallback, "__call__", fetch_token)
-    monkeypatch.setattr(clients, "REQUEST_SECONDS", 0.05)
+    monkeypatch.setattr(client_config, "REQUEST_SECONDS", 0.05)
     login = {"security.protocol": "SASL_PLAINTEXT", "sasl.mechanism": "OAUTHBEARER", "oauth_cb": "tokens:fetch"}
     with socket.create_server(("127.0.0.1", 0)) as silent:
         kafka = {"bootstrap_servers": f"127.0.0.1:{silent.getsockname()[1]}", "client": login}

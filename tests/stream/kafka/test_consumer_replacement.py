@@ -10,7 +10,7 @@ from tests.e2e.harness import quiet
 from tests.support.stream.brokers import Broker
 from tests.support.stream.mock_cluster import mock_cluster
 from tests.support.stream.own_topics import settings_of_its_own
-from tocsin.stream.kafka import clients, ranges
+from tocsin.stream.kafka import client_config, ranges
 from tocsin.stream.kafka.ranges import PartitionReader
 
 
@@ -34,7 +34,7 @@ def test_a_new_consumer_resumes_after_markers_and_aborted_records(broker):
 
     write(b"first", producer.commit_transaction)
     write(b"aborted", producer.abort_transaction)
-    configuration = clients.reader(settings_of_its_own(broker)) | {"auto.offset.reset": "error"}
+    configuration = client_config.reader(settings_of_its_own(broker)) | {"auto.offset.reset": "error"}
     with closing(PartitionReader(configuration, {(topic, 0): 0})) as reader:
         assert read_to(4) == [b"first"]
         write(b"second", producer.commit_transaction)
@@ -65,7 +65,7 @@ def test_a_new_consumer_detects_a_log_that_was_truncated_and_has_grown_again(tmp
         write(b"kept")
         kept = log.read_bytes()
         write(b"lost")
-        configuration = clients.reader(settings_of_its_own(broker)) | {"auto.offset.reset": "error"}
+        configuration = client_config.reader(settings_of_its_own(broker)) | {"auto.offset.reset": "error"}
         with closing(PartitionReader(configuration, {("t", 0): 0})) as reader:
             assert sum(map(len, reader.read_to({("t", 0): 2}, 60, 10))) == 2
             broker.stop()

@@ -16,7 +16,7 @@ from tocsin.schemas.errors import TocsinError
 from tocsin.schemas.state_errors import RetriableError
 from tocsin.stream.base.common import deadline
 from tocsin.stream.base.config.settings import load_settings
-from tocsin.stream.kafka import clients, logins, renewal, token_callback
+from tocsin.stream.kafka import client_config, clients, logins, renewal, token_callback
 from tocsin.stream.kafka.logins import login_clause, login_of
 from tocsin.stream.kafka.renewal import CredentialWatch
 from tocsin.stream.kafka.token_callback import TokenCallback
@@ -55,7 +55,7 @@ def settings_with(*client, servers=",", more=()):
 
 
 def fail_and_recover(settings, watch):
-    clients.common(settings)["error_cb"](REJECTED)
+    client_config.common(settings)["error_cb"](REJECTED)
     wait_for(lambda: (watch.generation(), login_clause(settings))[1] == "", PATIENCE)
     return watch.generation()
 
@@ -148,7 +148,7 @@ def test_the_credentials_are_read_once_in_each_interval(secret, monkeypatch):
 
 def test_a_client_that_is_never_replaced_still_reports_its_failure(monkeypatch):
     settings = settings_with(*OAUTH)
-    report = clients.common(settings)["error_cb"]  # as in a job that shares its process with a `Client`
+    report = client_config.common(settings)["error_cb"]  # as in a job that shares its process with a `Client`
     login_of(settings).renew()
     report(REJECTED)
     assert login_clause(settings) == ""
@@ -187,5 +187,5 @@ def test_a_token_that_librdkafka_refuses_is_dropped():
 def test_a_consumer_without_a_token_fails_with_the_error_of_kafka():
     settings = settings_with(*OAUTH, f"oauth_cb={__name__}:quoting")
     with pytest.raises(KafkaException, match="OAuth token not set"):
-        Consumer(clients.group_reader(settings, "readers"))
+        Consumer(client_config.group_reader(settings, "readers"))
     assert "raised ValueError" in login_clause(settings)

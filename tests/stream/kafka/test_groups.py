@@ -20,7 +20,7 @@ ROOT = Path(__file__).parents[3]
 ASK_DURING_SILENCE = """
 import os, signal, sys, threading, time
 from tocsin.stream.base.config.settings import load_settings
-from tocsin.stream.kafka import acls, clients
+from tocsin.stream.kafka import acls, client_config
 from tocsin.stream.kafka.topics import ensure_state_topic
 from tocsin.stream.driver.standby.election import Election
 
@@ -31,7 +31,7 @@ ensure_state_topic(settings)
 with Election(settings) as election:
     while not election.is_won:
         time.sleep(0.05)
-    clients.REQUEST_SECONDS = acls.GROUP_SECONDS = 1.0
+    client_config.REQUEST_SECONDS = acls.GROUP_SECONDS = 1.0
     os.kill(pid, signal.SIGSTOP)
     threading.Timer(4.5, os.kill, (pid, signal.SIGCONT)).start()
     election.confirm() if request == "confirm" else acls.check_group_acl(settings, "any")

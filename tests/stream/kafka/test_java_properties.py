@@ -12,7 +12,7 @@ from cryptography.hazmat.primitives.asymmetric import ed25519
 from tocsin.schemas.errors import TocsinError
 from tocsin.stream.base.config.secrets import is_secret
 from tocsin.stream.base.config.settings import load_settings
-from tocsin.stream.kafka.clients import spark_options
+from tocsin.stream.kafka.client_config import spark_options
 from tocsin.stream.kafka.java_properties import java_properties
 
 

@@ -8,7 +8,7 @@ import pytest
 from confluent_kafka import KafkaError, KafkaException
 
 from tests.support.stream.own_topics import settings_of_its_own
-from tocsin.stream.kafka import clients
+from tocsin.stream.kafka import client_config
 from tocsin.stream.kafka.producer import Producer, enqueue
 from tocsin.stream.kafka.topics import ensure_topics
 
@@ -24,7 +24,7 @@ def handle_an_exception(error, record):
 def test_a_fenced_producer_raises_its_fatal_error(broker, method):
     settings = settings_of_its_own(broker, "topics.partitions=1")
     ensure_topics(settings)
-    configuration = clients.transactional_producer(settings, settings.job.name)
+    configuration = client_config.transactional_producer(settings, settings.job.name)
     fenced = Producer(configuration)
     fenced.init_transactions(PATIENCE)
     fenced.begin_transaction()

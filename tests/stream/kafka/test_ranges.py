@@ -7,7 +7,7 @@ from tests.support.stream.mock_cluster import Request, mock_cluster
 from tocsin.schemas.state_errors import RetriableError
 from tocsin.stream.base.common import deadline
 from tocsin.stream.base.config.settings import load_settings
-from tocsin.stream.kafka import clients
+from tocsin.stream.kafka import client_config
 from tocsin.stream.kafka.ranges import read_range
 
 
@@ -25,7 +25,7 @@ def cluster():
 
 def offsets(cluster, begin, end):
     settings = load_settings(None, [f"kafka.bootstrap_servers={cluster.bootstrap_servers}"], {})
-    configuration = clients.reader(settings) | {"fetch.error.backoff.ms": 1}
+    configuration = client_config.reader(settings) | {"fetch.error.backoff.ms": 1}
     return [record.offset() for batch in read_range(configuration, "t", 0, begin, end) for record in batch]
 
 

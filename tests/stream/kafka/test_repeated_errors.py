@@ -9,7 +9,7 @@ from confluent_kafka import Producer
 
 from tests.support.waiting import wait_for
 from tocsin.stream.base.config.settings import load_settings
-from tocsin.stream.kafka import clients, repeated_errors
+from tocsin.stream.kafka import client_config, repeated_errors
 from tocsin.stream.kafka.repeated_errors import RepeatedErrors
 
 REFUSED = (
@@ -31,7 +31,9 @@ def log(monkeypatch):
 
 
 def test_all_clients_log_through_the_filter():
-    assert any(isinstance(one, RepeatedErrors) for one in clients.common(load_settings(None, [], {}))["logger"].filters)
+    assert any(
+        isinstance(one, RepeatedErrors) for one in client_config.common(load_settings(None, [], {}))["logger"].filters
+    )
 
 
 def test_real_clients_report_a_refused_connection_once_and_then_its_count(log):
@@ -43,7 +45,7 @@ def test_real_clients_report_a_refused_connection_once_and_then_its_count(log):
     with socket.socket() as unused:  # bound, but not listening
         unused.bind(("127.0.0.1", 0))
         settings = load_settings(None, [f"kafka.bootstrap_servers=127.0.0.1:{unused.getsockname()[1]}"], {})
-        producers = [Producer(clients.producer(settings) | {"logger": log}) for _ in range(5)]
+        producers = [Producer(client_config.producer(settings) | {"logger": log}) for _ in range(5)]
         wait_for(has_counted, 30)
     assert len([line for line in log.lines if "refused" in line and "more in" not in line]) == 1
 

@@ -17,7 +17,7 @@ from tests.support.waiting import wait_for
 from tocsin.stream.base.config.settings import load_settings
 from tocsin.stream.base.jvm import broker as embedded
 from tocsin.stream.base.jvm import jars
-from tocsin.stream.kafka import clients, spare_replicas, topic_descriptions
+from tocsin.stream.kafka import client_config, spare_replicas, topic_descriptions
 from tocsin.stream.kafka.destinations import explain_blockage
 from tocsin.stream.kafka.spare_replicas import SpareReplicaCheck
 from tocsin.stream.kafka.topic_descriptions import Destination, TopicDescriptions
@@ -106,7 +106,7 @@ def test_on_a_cluster_topics_without_a_spare_are_named_once_and_a_dead_follower_
         wait_for(lambda: any(sentence in one for one in check.poll()), 60)
         assert sentence in status_of(router.settings).output_warnings[0]
 
-        descriptions = TopicDescriptions(clients.common(router.settings))
+        descriptions = TopicDescriptions(client_config.common(router.settings))
         descriptions.refresh(names)
         assert descriptions.find_silent(names, 30) == set()
         with router.start():

@@ -15,7 +15,7 @@ from tests.support.waiting import wait_for
 from tocsin.schemas.errors import TocsinError
 from tocsin.stream.base.config.query_names import alert_topic_of
 from tocsin.stream.base.config.settings import Settings, load_settings
-from tocsin.stream.kafka import clients, topics
+from tocsin.stream.kafka import client_config, clients, topics
 from tocsin.stream.kafka.alert_topic import delete_records
 
 
@@ -90,11 +90,11 @@ def test_end_offset_includes_acknowledged_records_but_not_open_transactions(
     topic = settings.topics.subscriptions
     with clients.BrokerMetadata(settings) as ends:
         assert ends.of(topic) == {0: 0, 1: 0, 2: 0}
-        producer = Producer(clients.producer(settings))
+        producer = Producer(client_config.producer(settings))
         producer.produce(topic, b"value", b"key", partition=1)
         assert producer.flush(30) == 0
         assert ends.of(topic) == {0: 0, 1: 1, 2: 0}
-        in_transaction = Producer(clients.transactional_producer(settings, topic))
+        in_transaction = Producer(client_config.transactional_producer(settings, topic))
         in_transaction.init_transactions(30)
         in_transaction.begin_transaction()
         in_transaction.produce(topic, b"value", b"key", partition=2)

@@ -14,7 +14,7 @@ from tests.support.stream.own_topics import settings_of_its_own
 from tests.support.stream.served import served
 from tests.support.waiting import wait_for
 from tocsin.stream.apps.client.reading import topic_watch
-from tocsin.stream.kafka import clients
+from tocsin.stream.kafka import client_config, clients
 from tocsin.stream.kafka.topics import ensure_topics
 
 PATIENCE = 60
@@ -53,11 +53,14 @@ def test_the_server_creates_no_topic_for_a_get_request(broker):
 def test_no_setting_lets_a_client_create_topics_on_demand(broker):
     allowed = [f"kafka.{table}.allow.auto.create.topics=true" for table in ("client", "java")]
     settings = settings_of_its_own(broker, *allowed)
-    for client in (clients.admin(settings), Producer(clients.transactional_producer(settings, settings.job.name))):
+    for client in (
+        clients.admin(settings),
+        Producer(client_config.transactional_producer(settings, settings.job.name)),
+    ):
         with suppress(KafkaException):
             client.list_topics(settings.topics.events, PATIENCE)
     assert created(broker.bootstrap_servers, settings.job.name) == set()
-    assert clients.spark_options(settings)["kafka.allow.auto.create.topics"] == "false"
+    assert client_config.spark_options(settings)["kafka.allow.auto.create.topics"] == "false"
 
 
 @pytest.mark.parametrize("in_group", [False, True])
@@ -73,7 +76,7 @@ def test_a_reader_waits_for_its_topic_and_misses_nothing(broker, monkeypatch, in
         assert stream.poll(1) == []
         assert created(broker.bootstrap_servers, settings.job.name) == set()
         ensure_topics(settings)
-        producer = Producer(clients.producer(settings))
+        producer = Producer(client_config.producer(settings))
         producer.list_topics(timeout=PATIENCE)
         event = {"topic": "e", "partition": 0, "offset": 0, "key": None, "time": None}
         value = {"subscription": "s", "score": 1.0, "rank": 1, "event": event, "labels": {}}

@@ -7,7 +7,7 @@ from confluent_kafka.admin import AdminClient, NewTopic
 
 from tests.support.stream.record_batch import publish_record_batch
 from tocsin.stream.base.config.settings import load_settings
-from tocsin.stream.kafka import clients
+from tocsin.stream.kafka import client_config
 from tocsin.stream.queries import batch_size
 from tocsin.stream.queries.batch_size import MAX_EVENTS, MIN_EVENTS, BatchSize, next_limit
 from tocsin.stream.queries.query_plans import QueryPlan
@@ -68,7 +68,7 @@ def test_spark_applies_a_new_limit_to_the_next_micro_batch(broker, spark, tmp_pa
 
     settings = load_settings(None, [f"kafka.bootstrap_servers={broker.bootstrap_servers}"], {})
     plan = QueryPlan(topic, 1, {}, size.limit, tmp_path, handle, 10)
-    query = start_query(spark, plan, clients.spark_options(settings), handle)
+    query = start_query(spark, plan, client_config.spark_options(settings), handle)
     try:
         size.attach(query)
         publish_record_batch(broker.bootstrap_servers, topic, [b""] * 80)

@@ -18,7 +18,7 @@ from benchmarks.support.processes import children_of, command_of, outermost
 from tocsin.schemas.errors import TocsinError
 from tocsin.stream.base.config.settings import Settings, load_settings
 from tocsin.stream.commit.checkpoint import UnreadableCheckpoint, batch_start_offsets
-from tocsin.stream.kafka import clients, ranges
+from tocsin.stream.kafka import client_config, clients, ranges
 from tocsin.stream.queries import reread
 from tocsin.stream.queries.reread import Rereader, read_ranges
 from tocsin.stream.spark.heartbeat import beat
@@ -126,7 +126,7 @@ def test_no_consumer_is_left_open(settings: Settings, topic: str, monkeypatch: p
     """This includes a failed read and a generator that is closed early."""
     made: list[Consumer] = []
 
-    def consumer(configuration: clients.Configuration) -> Consumer:
+    def consumer(configuration: client_config.Configuration) -> Consumer:
         made.append(Consumer(configuration))
         return made[-1]
 
@@ -185,5 +185,5 @@ def _daemons() -> set[int]:
 
 def _read(settings: Settings, topic: str, *ranges: tuple[int, int, int]) -> Generator[pa.RecordBatch, None, None]:
     rows = [dict(zip(("partition", "begin", "end"), one, strict=True)) for one in ranges]
-    configuration = clients.reader(settings) | {"auto.offset.reset": "error"}
+    configuration = client_config.reader(settings) | {"auto.offset.reset": "error"}
     yield from read_ranges(configuration, topic, iter([pa.RecordBatch.from_pylist(rows)]))

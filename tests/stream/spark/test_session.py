@@ -17,7 +17,7 @@ from tests.support.waiting import wait_for
 from tocsin.stream.base.config.log_files import output_file
 from tocsin.stream.base.config.settings import Settings, load_settings
 from tocsin.stream.base.jvm.file_system import FILE_SYSTEM
-from tocsin.stream.kafka import clients
+from tocsin.stream.kafka import client_config
 from tocsin.stream.kafka.topics import ensure_topics
 from tocsin.stream.spark import shims
 from tocsin.stream.spark.running_session import open_session
@@ -36,7 +36,7 @@ def settings(broker: Any) -> Settings:
     names = [f"topics.{name}={prefix}.{name}" for name in ("events", "subscriptions", "notifications", "dead_letters")]
     settings = load_settings(None, [*names, f"kafka.bootstrap_servers={broker.bootstrap_servers}"], {})
     ensure_topics(settings)
-    producer = Producer(clients.producer(settings))
+    producer = Producer(client_config.producer(settings))
     for i in range(10):
         producer.produce(settings.topics.events, str(i).encode())
     assert producer.flush(30) == 0
@@ -59,7 +59,10 @@ def test_kafka_records_reach_a_worker_forked_from_the_preloaded_daemon(spark: Sp
             values = [value.decode() for value in batch.column(0).to_pylist()]
             yield pa.record_batch({"value": values, "facts": [str(facts)] * len(values)})
 
-    options = clients.spark_options(settings) | {"subscribe": settings.topics.events, "startingOffsets": "earliest"}
+    options = client_config.spark_options(settings) | {
+        "subscribe": settings.topics.events,
+        "startingOffsets": "earliest",
+    }
     events = spark.read.format("kafka").options(**options).load().select("value")
     rows = events.mapInArrow(look_around, "value string, facts string").toArrow().to_pydict()
     assert sorted(rows["value"]) == [str(i) for i in range(10)]
@@ -75,7 +78,7 @@ def test_a_streaming_query_keeps_its_checkpoint_in_plain_files(
         seen.extend(row.value.decode() for row in frame.select("value").collect())
 
     def run() -> None:
-        options = clients.spark_options(settings)
+        options = client_config.spark_options(settings)
         options |= {"subscribe": settings.topics.events, "startingOffsets": "earliest"}
         stream = spark.readStream.format("kafka").options(**options).load()
         query = stream.writeStream.option("checkpointLocation", str(tmp_path / "checkpoint")).trigger(availableNow=True)

@@ -17,8 +17,7 @@ from tocsin.stream.apps.client.reading.notification_filter import NotificationFi
 from tocsin.stream.apps.client.reading.reader import explained_errors, warn_of_denied_topic
 from tocsin.stream.apps.client.reading.topic_watch import TopicWatch
 from tocsin.stream.base.common.deferred_signals import deferring_signals
-from tocsin.stream.kafka import clients
-from tocsin.stream.kafka.client_config import credentials
+from tocsin.stream.kafka import client_config, clients
 from tocsin.stream.kafka.clients import error_type
 from tocsin.stream.kafka.errors import as_acl_error, missing_acl_error
 from tocsin.stream.kafka.ranges import RECOVERABLE_ERRORS
@@ -68,7 +67,7 @@ class GroupReader(Closeable):
         self._subscribed: set[str] = set()
         self._returned: Message | None = None
         self._watch = TopicWatch(self._settings, topics, exists)
-        configuration = clients.group_reader(self._settings, group)
+        configuration = client_config.group_reader(self._settings, group)
         if configuration.get("group.protocol", "classic") == "classic":  # the other protocol rejects the property
             # The default prefers "range", which gives the first partition of every topic to the same member.
             configuration.setdefault("partition.assignment.strategy", "roundrobin,range")
@@ -130,7 +129,10 @@ class GroupReader(Closeable):
     def _replace_consumer(self) -> None:
         """Join as a new member, which resumes at the committed offsets."""
         try:
-            old, self._consumer = self._consumer, Consumer(self._configuration | credentials(self._settings))
+            old, self._consumer = (
+                self._consumer,
+                Consumer(self._configuration | client_config.credentials(self._settings)),
+            )
         except KafkaException:  # an outage can include the provider of tokens; the watch asks again
             return
         topics, self._subscribed = self._subscribed, set()

@@ -15,8 +15,7 @@ from tocsin.stream.apps.client.connection import Connection
 from tocsin.stream.apps.client.reading.topic_watch import TopicWatch
 from tocsin.stream.base.common.offsets import Offsets, covers
 from tocsin.stream.base.config.settings import Settings
-from tocsin.stream.kafka import clients
-from tocsin.stream.kafka.client_config import credentials
+from tocsin.stream.kafka import client_config, clients
 from tocsin.stream.kafka.clients import error_type
 from tocsin.stream.kafka.errors import as_acl_error, missing_acl_error
 from tocsin.stream.kafka.ranges import PartitionReader
@@ -71,7 +70,7 @@ class TopicReader(Closeable):
         # Explicit offsets: OFFSET_END is resolved lazily and could skip records produced after this call.
         first = dict.fromkeys(ends, 0) | _positions(topic, start or {}) if from_beginning else ends
         isolation = {"isolation.level": "read_uncommitted"} if uncommitted else {}
-        configuration = clients.reader(settings, from_beginning=True) | isolation
+        configuration = client_config.reader(settings, from_beginning=True) | isolation
         positions = {key: at or OFFSET_BEGINNING for key, at in first.items()}
         self._reader = PartitionReader(configuration, positions, optional=others)
         self._watch = TopicWatch(settings, self._topics, exists)
@@ -93,7 +92,9 @@ class TopicReader(Closeable):
         while self._reader.denied:
             warn_of_denied_topic(self._settings, self._reader.denied.pop())
         with explained_errors(self._settings, self._topics):
-            self._reader.replace_consumer_if(self._watch.is_stranded, partial(credentials, self._settings))
+            self._reader.replace_consumer_if(
+                self._watch.is_stranded, partial(client_config.credentials, self._settings)
+            )
             return self._reader.poll(seconds, MAX_POLL_RECORDS)
 
     def read_to(self, end: Offsets | None = None) -> Iterator[list[Message]]:

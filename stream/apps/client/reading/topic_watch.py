@@ -11,7 +11,7 @@ from confluent_kafka.admin import TopicMetadata
 
 from tocsin.schemas.errors import TocsinError
 from tocsin.stream.base.config.settings import Settings
-from tocsin.stream.kafka import clients
+from tocsin.stream.kafka import client_config
 from tocsin.stream.kafka.clients import PartitionKey
 from tocsin.stream.kafka.consumer_probe import ConsumerProbe
 from tocsin.stream.kafka.errors import unreachable_error
@@ -96,7 +96,7 @@ class TopicWatch:
             self._admin, self._generation = None, generation
         try:
             if (admin := self._admin) is None:
-                admin = self._admin = AdminClient(clients.common(self._settings))
+                admin = self._admin = AdminClient(client_config.common(self._settings))
             admin.poll(0)  # or its errors and log lines would pile up
             found = [admin.list_topics(topic, OUTAGE_SECONDS).topics[topic] for topic in self._topics]
             self._admin_has_answered = True

@@ -22,8 +22,7 @@ from tocsin.stream.apps.client.results import REPEATED, DeadLetter, Replay
 from tocsin.stream.apps.client.writing.events import producer_options
 from tocsin.stream.base.common.wording import format_count
 from tocsin.stream.base.config.settings import Settings
-from tocsin.stream.kafka import clients
-from tocsin.stream.kafka.client_config import JAVA_PARTITIONER
+from tocsin.stream.kafka import client_config, clients
 from tocsin.stream.kafka.dead_letter_record import header_bytes
 from tocsin.stream.kafka.destinations import BATCH_BYTES, RECORD_BYTES
 from tocsin.stream.kafka.producer import Producer
@@ -115,9 +114,9 @@ def _check_retention(connection: Connection, topic: str, letters: Sequence[DeadL
         )
 
 
-def _configure(settings: Settings, topic: str) -> clients.Configuration:
+def _configure(settings: Settings, topic: str) -> client_config.Configuration:
     """Return the properties of a producer that places records as the job would, and sends them only when flushed."""
-    configuration = clients.producer(settings) | {
+    configuration = client_config.producer(settings) | {
         "linger.ms": round(1000 * ACKNOWLEDGE_SECONDS / 2),
         "message.timeout.ms": round(1000 * ACKNOWLEDGE_SECONDS),
         "batch.size": 2 * BYTES_AT_ONCE,
@@ -126,7 +125,7 @@ def _configure(settings: Settings, topic: str) -> clients.Configuration:
         "delivery.report.only.error": False,
     }
     if settings.job.forwards or topic == settings.topics.unmatched:
-        configuration["partitioner"] = JAVA_PARTITIONER
+        configuration["partitioner"] = client_config.JAVA_PARTITIONER
     return configuration
 
 

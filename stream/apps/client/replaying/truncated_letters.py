@@ -9,7 +9,7 @@ from tocsin.schemas.errors import TocsinError
 from tocsin.stream.apps.client.connection import Connection
 from tocsin.stream.apps.client.reading.reader import explained_errors
 from tocsin.stream.apps.client.results import DeadLetter
-from tocsin.stream.kafka import clients
+from tocsin.stream.kafka import client_config
 from tocsin.stream.kafka.ranges import read_range
 from tocsin.stream.records.messages import headers_of
 
@@ -48,7 +48,7 @@ def _read_original(connection: Connection, letter: DeadLetter) -> Message | None
     if offset < connection.metadata().beginnings(topic)[partition]:
         return None
     with explained_errors(connection.settings, [topic]):
-        batches = list(read_range(clients.reader(connection.settings), topic, partition, offset, offset + 1))
+        batches = list(read_range(client_config.reader(connection.settings), topic, partition, offset, offset + 1))
     return batches[0][0] if batches else None
 
 

@@ -16,7 +16,7 @@ from tocsin.stream.apps.client.connection import Connection
 from tocsin.stream.apps.client.reading.reader import read_topic
 from tocsin.stream.base.common import deadline
 from tocsin.stream.base.common.offsets import Offsets
-from tocsin.stream.kafka import clients
+from tocsin.stream.kafka import client_config, clients
 from tocsin.stream.kafka.dead_letter_record import Headers
 from tocsin.stream.kafka.errors import COMPRESSION_ERRORS, COMPRESSION_REMEDY, SIZE_REMEDY, as_acl_error
 from tocsin.stream.kafka.producer import Producer, enqueue
@@ -69,7 +69,7 @@ class Transactions:
         self._purpose = purpose
         self._name = f"{settings.job.name}-{purpose}"
         connection.ensure_topic(self._topic)
-        configuration = clients.transactional_producer(settings, self._name)
+        configuration = client_config.transactional_producer(settings, self._name)
         self._producer = Producer(configuration | {"delivery.report.only.error": False})
         self._failures: list[KafkaError] = []  # only the first of a transaction
         try:

@@ -12,7 +12,7 @@ from tocsin.stream.base.config.log_format import formatter, json_line
 from tocsin.stream.base.config.secrets import MASK, SPARK_REDACTION, is_secret, redact, resolve_references
 from tocsin.stream.base.config.settings import load_settings
 from tocsin.stream.base.config.settings_reference import settings_toml
-from tocsin.stream.kafka.clients import common
+from tocsin.stream.kafka.client_config import common
 
 
 def test_references_resolve_from_the_environment_and_files(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

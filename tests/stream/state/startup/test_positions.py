@@ -19,7 +19,7 @@ from tocsin.index.updates.writer import IndexWriter
 from tocsin.schemas.errors import TocsinError
 from tocsin.stream.base.common.offsets import SourceTopics
 from tocsin.stream.commit.output import TransactionalOutput
-from tocsin.stream.kafka import clients
+from tocsin.stream.kafka import client_config, clients
 from tocsin.stream.kafka.topic_identity import fetch_identity
 from tocsin.stream.state.startup.positions import (
     discard_unfinished_events,
@@ -69,7 +69,7 @@ class Group:
             self.output.begin_at(known)
 
     def on_broker(self):
-        with closing(Consumer(clients.group_reader(self.settings, self.output.name))) as consumer:
+        with closing(Consumer(client_config.group_reader(self.settings, self.output.name))) as consumer:
             return {topic: clients.committed_offsets(consumer, topic, range(2)) for topic in self.topics.names}
 
     def close(self):

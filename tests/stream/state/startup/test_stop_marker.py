@@ -17,7 +17,7 @@ from tocsin.schemas.errors import TocsinError
 from tocsin.stream.base.common.index_location import IndexLocation
 from tocsin.stream.base.config.query_names import state_topic_of
 from tocsin.stream.commit.output import TransactionalOutput
-from tocsin.stream.kafka import clients
+from tocsin.stream.kafka import client_config, clients
 from tocsin.stream.kafka.ranges import read_range
 from tocsin.stream.kafka.topics import ensure_topics
 from tocsin.stream.state.startup import preparation
@@ -38,7 +38,7 @@ class Instances:
         self._folders = (folder / str(number) for number in itertools.count())
         self.settings = settings_of_its_own(broker, "topics.partitions=2")
         ensure_topics(self.settings)
-        producer = Producer(clients.producer(self.settings))
+        producer = Producer(client_config.producer(self.settings))
         for number in range(60):
             producer.produce(self.settings.topics.events, b"{}", partition=number % 2)
         for partition in range(2):
@@ -94,7 +94,7 @@ class Instances:
         ensure_topics(self.settings)
 
     def group(self, query):
-        return closing(Consumer(clients.group_reader(self.settings, f"{self.settings.job.name}-{query}")))
+        return closing(Consumer(client_config.group_reader(self.settings, f"{self.settings.job.name}-{query}")))
 
     def golden_key(self, release):
         """Return the key that a release wrote at the offsets 20 and 25, with the identities of these topics."""
@@ -198,11 +198,11 @@ def test_the_marker_has_its_golden_form_and_that_of_0_6_0_is_read(instances):
     instances.run(to={0: 20, 1: 25}, stops_cleanly=True)
     with clients.BrokerMetadata(settings) as ends:
         end = ends.of_all_records(topic)[0]
-    *_, records = read_range(clients.reader(settings), topic, 0, 0, end)
+    *_, records = read_range(client_config.reader(settings), topic, 0, 0, end)
     assert (records[-1].key(), records[-1].value()) == (instances.golden_key("with-subscriptions"), None)
 
     instances.run(to={0: 1, 1: 1})
-    producer = Producer(clients.producer(settings))
+    producer = Producer(client_config.producer(settings))
     producer.produce(topic, None, instances.golden_key("0.6.0"))
     assert producer.flush(30) == 0
     instances.expire_offsets()

@@ -11,7 +11,7 @@ import tocsin
 from tests.support.stream.own_topics import settings_of_its_own
 from tests.support.waiting import wait_for
 from tocsin.stream.apps.client.reading import topic_watch
-from tocsin.stream.kafka import clients
+from tocsin.stream.kafka import client_config, clients
 from tocsin.stream.kafka.groups import describe_group
 from tocsin.stream.kafka.topics import ensure_topics
 
@@ -28,7 +28,7 @@ def settings(broker):
 
 def notify(settings, offset):
     """Write one notification to each output topic, and return their events' topics and offsets."""
-    producer, topics = Producer(clients.common(settings)), settings.topics.notification_topics
+    producer, topics = Producer(client_config.common(settings)), settings.topics.notification_topics
     producer.list_topics(timeout=PATIENCE)
     for topic in topics:
         event = {"topic": topic, "partition": 0, "offset": offset, "key": None, "time": None}
@@ -61,7 +61,7 @@ def test_members_share_the_topics_and_inherit_what_one_has_not_handled(settings)
     def is_shared():
         poll(first)
         poll(second)
-        found = clients.retry_transient(lambda: describe_group(settings, group, clients.REQUEST_SECONDS))
+        found = clients.retry_transient(lambda: describe_group(settings, group, client_config.REQUEST_SECONDS))
         return [len(member.assignment.topic_partitions) for member in found.members] == [1, 1]
 
     with ExitStack() as cleanup:
@@ -81,7 +81,7 @@ def test_a_commit_has_the_leader_epoch_by_which_kafka_detects_a_truncated_log(se
     with tocsin.Client(settings=settings) as client, client.notifications(group=group, auto_commit=False) as member:
         receive(notify(settings, 0) & {(topic, 0)}, member)
         member.commit()
-    with closing(Consumer(clients.group_reader(settings, group))) as consumer:
+    with closing(Consumer(client_config.group_reader(settings, group))) as consumer:
         (place,) = consumer.committed([TopicPartition(topic, 0)], PATIENCE)
     assert (place.offset, place.leader_epoch) == (1, 0)
 
