@@ -20,7 +20,7 @@ from tocsin.stream.apps.cli.support.options import (
     load,
     print_message,
     printable,
-    write_line,
+    write_json,
 )
 from tocsin.stream.apps.cli.support.scope_option import read_scope, with_scope
 from tocsin.stream.base.common.console import console
@@ -100,7 +100,7 @@ def convert_sigma(
         elif (problem := _find_problem(result, limits)) is not None:
             skipped.append(Skipped(result.place, problem))
         else:
-            write_line(msgspec.json.encode({"id": result.id, **result.record, **scoped}))
+            write_json({"id": result.id, **result.record, **scoped})
             converted += 1
     for place, reason in skipped:
         print_message(printable(f"skipped {place}: {reason}"))

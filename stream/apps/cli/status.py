@@ -6,7 +6,16 @@ from typing import TYPE_CHECKING, Annotated
 
 import typer
 
-from tocsin.stream.apps.cli.support.options import ConfigOption, JsonOption, SetOption, load, printable, write_line
+from tocsin.stream.apps.cli.support.open_index import show_table
+from tocsin.stream.apps.cli.support.options import (
+    ConfigOption,
+    JsonOption,
+    SetOption,
+    load,
+    printable,
+    write_json,
+)
+from tocsin.stream.base.common.console import console
 from tocsin.stream.base.common.wording import format_count
 
 if TYPE_CHECKING:
@@ -40,13 +49,11 @@ def status(
             f"{endpoint!r:.60} is not a URL; expected a value like http://127.0.0.1:9404", param_hint="--endpoint"
         )
     settings = load(context, config, overrides)
-    import msgspec
-
     from tocsin.stream.monitoring.status import status_of
 
     report = status_of(settings, None if endpoint is None else endpoint.rstrip("/"))
     if json:
-        write_line(msgspec.json.encode(report))
+        write_json(report)
     else:
         _print(report)
     raise typer.Exit(0 if report.alive else NOT_RUNNING)
@@ -55,9 +62,6 @@ def status(
 def _print(report: Status) -> None:
     from rich.table import Table
     from rich.text import Text
-
-    from tocsin.stream.apps.cli.support.open_index import show_table
-    from tocsin.stream.base.common.console import console
 
     table = Table(box=None, show_header=False, pad_edge=False)
     table.add_column(style="bold", no_wrap=True)

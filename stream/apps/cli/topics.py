@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import typer
 
+from tocsin.schemas.errors import TocsinError
 from tocsin.stream.apps.cli.support.options import ConfigOption, SetOption, load, print_message
 
 
@@ -14,7 +15,6 @@ def topics(context: typer.Context, config: ConfigOption = None, overrides: SetOp
     'tocsin run' does the same checks at startup.
     """
     settings = load(context, config, overrides)
-    from tocsin.schemas.errors import TocsinError
     from tocsin.stream.kafka.alert_topic import open_alert_topic
     from tocsin.stream.kafka.clients import BrokerMetadata, connect
     from tocsin.stream.kafka.output_topics import check_output_topics

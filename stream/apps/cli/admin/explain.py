@@ -29,6 +29,7 @@ from tocsin.stream.apps.cli.support.options import (
     print_warning,
     printable,
     require_utf8,
+    write_json,
     write_line,
 )
 from tocsin.stream.apps.cli.support.policy_options import note_unapplied_policy
@@ -142,7 +143,7 @@ def _explain_one(snapshot: Snapshot, id_: str, event: Event, json: bool, setting
             "the job rotates ties by the event's position; to do the same, pass --seed TOPIC/PARTITION/OFFSET"
         )
     if json:
-        _print_json({"version": snapshot.version} | _to_dict(explanation) | place.to_dict())
+        write_json({"version": snapshot.version} | _to_dict(explanation) | place.to_dict())
     else:
         from tocsin.stream.apps.cli.support.render import print_explanation
 
@@ -164,7 +165,7 @@ def _explain_nearest(snapshot: Snapshot, event: Event, limit: int, json: bool) -
     if json:
         near = [_to_dict(explanation) for explanation in explanations]
         head = {"version": snapshot.version, "scanned": found.scanned}
-        _print_json(head | {"matching": found.matching, "nearest": near})
+        write_json(head | {"matching": found.matching, "nearest": near})
     else:
         _draw_nearest(found, explanations)
 
@@ -189,9 +190,3 @@ def _to_dict(explanation: Explanation) -> dict[str, Any]:
     from tocsin.index.tools.explain.json_output import explanation_to_dict
 
     return explanation_to_dict(explanation)
-
-
-def _print_json(content: dict[str, Any]) -> None:
-    import msgspec
-
-    write_line(msgspec.json.encode(content))

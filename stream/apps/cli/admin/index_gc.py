@@ -8,7 +8,7 @@ from typing import Annotated
 import typer
 
 from tocsin.stream.apps.cli.support.open_index import IndexOption, resolve_version
-from tocsin.stream.apps.cli.support.options import ConfigOption, JsonOption, SetOption, write_line
+from tocsin.stream.apps.cli.support.options import ConfigOption, JsonOption, SetOption, write_json
 from tocsin.stream.base.common.console import console
 from tocsin.stream.base.common.wording import format_count
 
@@ -40,9 +40,7 @@ def index_gc(
     else:
         collected = collect(directory, SUPERSEDED_SECONDS, UNPUBLISHED_SECONDS)
     if json:
-        import msgspec
-
-        write_line(msgspec.json.encode(collected))
+        write_json(collected)
     else:
         removed = f"{format_count(collected.manifests, 'version')} and {format_count(collected.files, 'file')}"
         console().print(f"removed {removed}, {collected.bytes:,} bytes", soft_wrap=True)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Annotated, Any
 
+import msgspec
 import typer
 
 from tocsin.stream.apps.cli.support.open_index import (
@@ -13,7 +14,14 @@ from tocsin.stream.apps.cli.support.open_index import (
     show_table,
     with_progress,
 )
-from tocsin.stream.apps.cli.support.options import ConfigOption, JsonOption, SetOption, printable, write_line
+from tocsin.stream.apps.cli.support.options import (
+    ConfigOption,
+    JsonOption,
+    SetOption,
+    printable,
+    shorten,
+    write_json,
+)
 from tocsin.stream.base.common.console import console
 from tocsin.stream.base.common.wording import format_count
 
@@ -201,8 +209,6 @@ def _print_json(
     limit: int,
     direct: dict[str, str],
 ) -> None:
-    import msgspec
-
     from tocsin.index.tools.stats import frequent
     from tocsin.schemas.filters.leaf_printer import format_leaf
 
@@ -237,7 +243,7 @@ def _print_json(
             for subscription, cost, advice in found.costliest
         ],
     }
-    write_line(msgspec.json.encode(content))
+    write_json(content)
 
 
 def _table(*titles: str) -> Table:
@@ -256,5 +262,4 @@ def _filter(expression: Any) -> str:
 
 
 def _truncate(text: str) -> str:
-    text = printable(text)
-    return text if len(text) <= SHOWN_CHARACTERS else f"{text[:SHOWN_CHARACTERS]}… ({len(text):,} characters)"
+    return shorten(printable(text), SHOWN_CHARACTERS)

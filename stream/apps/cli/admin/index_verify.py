@@ -10,7 +10,13 @@ import msgspec
 import typer
 
 from tocsin.stream.apps.cli.support.open_index import IndexOption, VersionOption, progress_bar, resolve_version
-from tocsin.stream.apps.cli.support.options import ConfigOption, JsonOption, SetOption, lower_priority, write_line
+from tocsin.stream.apps.cli.support.options import (
+    ConfigOption,
+    JsonOption,
+    SetOption,
+    lower_priority,
+    write_json,
+)
 from tocsin.stream.apps.cli.support.oracle_check import compare_with_oracle
 from tocsin.stream.base.common.console import console
 from tocsin.stream.base.common.exit_codes import FAILURE
@@ -103,7 +109,7 @@ def index_verify(
 
         findings.unlike_state, findings.left_out = compare_with_state(settings, chosen)
     if json:
-        write_line(msgspec.json.encode(findings))
+        write_json(findings)
     else:
         _print(findings)
     if not findings.sound:

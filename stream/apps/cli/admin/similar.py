@@ -26,7 +26,8 @@ from tocsin.stream.apps.cli.support.options import (
     print_message,
     printable,
     read_argument,
-    write_line,
+    shorten,
+    write_json,
 )
 from tocsin.stream.base.common.console import console
 
@@ -96,8 +97,6 @@ def similar(
 
 
 def _print_lines(found: list[Similar]) -> None:
-    import msgspec
-
     from tocsin.schemas.alerts import format_policy
     from tocsin.schemas.filters.printer import format_filter
 
@@ -115,7 +114,7 @@ def _print_lines(found: list[Similar]) -> None:
             line |= {"scope": format_filter(entry.subscription.scope)}
         if entry.shared is not None:
             line |= {"both_match": entry.shared.share, "overlap": entry.shared.overlap}
-        write_line(msgspec.json.encode(line))
+        write_json(line)
 
 
 def _print_table(found: list[Similar]) -> None:
@@ -143,13 +142,12 @@ def _print_table(found: list[Similar]) -> None:
             text = f"(alert {encode_policy(entry.subscription.alert).decode()}) {text}"
         if entry.subscription.scope is not None:
             text = f"(scope {format_filter(entry.subscription.scope)}) {text}"
-        text = text if len(text) <= SHOWN_CHARACTERS else f"{text[:SHOWN_CHARACTERS]}… ({len(text):,} characters)"
         table.add_row(
             f"{entry.similarity:.2f}",
             *(() if entry.shared is None else (f"{entry.shared.share:.1%}", f"{entry.shared.overlap:.2f}")),
             Text(entry.relation.value, style=styles[entry.relation]),
             Text(printable(entry.subscription.id)),
-            Text(printable(text)),
+            Text(printable(shorten(text, SHOWN_CHARACTERS))),
         )
     show_table(console(), table)
 

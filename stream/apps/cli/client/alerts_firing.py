@@ -15,6 +15,7 @@ from tocsin.stream.apps.cli.support.options import (
     LabelFilterOption,
     SetOption,
     load,
+    open_client,
     print_message,
     write_line,
 )
@@ -37,8 +38,6 @@ def alerts_firing(
     needs no running job, but takes as long as the job needs to restore its alert state.
     """
     settings, labels = load(context, config, overrides), parse_labels(label or [])
-    from tocsin.stream.apps.cli.support.kafka import open_client
-
     with open_client(settings) as client:
         incidents = client.firing(id_, labels=labels)
     if not incidents:

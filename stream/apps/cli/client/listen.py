@@ -17,6 +17,7 @@ from tocsin.stream.apps.cli.support.options import (
     SetOption,
     check_reader,
     load,
+    open_client,
     print_message,
     printable,
     write_line,
@@ -65,7 +66,6 @@ def listen(
     converted from Avro if necessary. With --subscription, --label or --prefix, all output topics are read.
     """
     settings = load(context, config, overrides)
-    from tocsin.stream.apps.cli.support.kafka import open_client
     from tocsin.stream.apps.client.reading.notification_filter import NotificationFilter
 
     chosen = NotificationFilter.of(subscription, prefix, parse_labels(label or []))

@@ -7,11 +7,20 @@ from collections.abc import Iterable
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated, Any
 
+import msgspec
 import typer
 
 from tocsin.schemas.errors import TocsinError, ValidationError
 from tocsin.stream.apps.cli.client.subscribe import require_json
-from tocsin.stream.apps.cli.support.options import ConfigOption, SetOption, load, print_message, printable, require_utf8
+from tocsin.stream.apps.cli.support.options import (
+    ConfigOption,
+    SetOption,
+    load,
+    open_client,
+    print_message,
+    printable,
+    require_utf8,
+)
 from tocsin.stream.base.common.exit_codes import FAILURE
 from tocsin.stream.base.common.wording import format_count
 
@@ -90,7 +99,6 @@ def rules_diff(
     """Show what 'tocsin rules apply' would add, change and remove."""
     settings = load(context, config, overrides)
     rules = _read_valid(paths, settings, _checked(prefix), allow_empty)
-    from tocsin.stream.apps.cli.support.kafka import open_client
     from tocsin.stream.apps.rules.plan import make_plan
 
     with open_client(settings) as client:
@@ -117,7 +125,6 @@ def rules_apply(
     settings = load(context, config, overrides)
     rules = _read_valid(paths, settings, _checked(prefix), allow_empty)
     from tocsin.schemas.state_errors import ConflictError
-    from tocsin.stream.apps.cli.support.kafka import open_client
     from tocsin.stream.apps.client.results import WaitTimeout
     from tocsin.stream.apps.rules.plan import make_plan
 
@@ -192,8 +199,6 @@ def _print_changes(changes: Iterable[Change]) -> None:
 
 
 def _format_value(value: Any) -> str:
-    import msgspec
-
     return value if isinstance(value, str) else msgspec.json.encode(value).decode()
 
 

@@ -16,6 +16,7 @@ from pathlib import Path
 from types import MappingProxyType
 from typing import TYPE_CHECKING, Annotated, NamedTuple
 
+import msgspec
 import typer
 
 from tocsin.index.segments.storage.home_folder import expand_home
@@ -25,8 +26,7 @@ from tocsin.stream.apps.cli.support.streams import discard_output
 from tocsin.stream.base.common.text_files import MAX_DOCUMENT_BYTES, decode_text, read_document
 
 if TYPE_CHECKING:
-    import msgspec
-
+    from tocsin.stream.apps.client.client import Client
     from tocsin.stream.base.config.settings import Settings
 
 LOWEST_PRIORITY = 19
@@ -145,6 +145,15 @@ def load(
     return settings
 
 
+def open_client(settings: Settings) -> Client:
+    """Return a client that prints its messages to stderr."""
+    from tocsin.stream.apps.client.client import Client
+
+    client = Client(settings=settings)
+    client.connection.log = client.connection.warn = print_message
+    return client
+
+
 def print_message(sentence: str) -> None:
     """Print a message to stderr, so that stdout carries only data."""
     try:
@@ -172,6 +181,11 @@ def write_line(line: bytes) -> None:
     sys.stdout.buffer.flush()
 
 
+def write_json(content: object) -> None:
+    """Write a value as one line of JSON, like `write_line`."""
+    write_line(msgspec.json.encode(content))
+
+
 def check_reader() -> None:
     """Raise BrokenPipeError if the reader of stdout has gone. Nothing is written."""
     if not hasattr(select, "poll"):
@@ -192,8 +206,6 @@ def raw_expression(text: str) -> msgspec.Raw:
 
     The text stays raw because it may nest deeper than msgspec can encode. The codec validates the tree later.
     """
-    import msgspec
-
     from tocsin.schemas.codecs.json_syntax import parse
 
     value = text.encode()
@@ -261,6 +273,11 @@ def _marked(text: str, line: int, column: int) -> str:
     before = ("…" if start else "") + printable(shown[start : column - 1].expandtabs(1))
     after = printable(shown[column - 1 : end].expandtabs(1)) + ("…" if end < len(shown) else "")
     return f"  {before}{after}\n  {' ' * len(before)}^"
+
+
+def shorten(text: str, most: int) -> str:
+    """Return a text, or its first ``most`` characters and its length."""
+    return text if len(text) <= most else f"{text[:most]}… ({len(text):,} characters)"
 
 
 def printable(text: str) -> str:

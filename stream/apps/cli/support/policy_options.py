@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Annotated, Any
 
+import msgspec
 import typer
 
 from tocsin.stream.apps.cli.support.options import print_message, print_warning, read_argument, require_utf8
@@ -74,8 +75,6 @@ def read_policy(alert: str | None, **options: str | int | list[str] | None) -> d
 
 
 def _read_json(option: str, argument: str, kind: Any, expected: str) -> Any:
-    import msgspec
-
     try:
         return msgspec.json.Decoder(kind).decode(read_argument(argument))
     except (msgspec.DecodeError, RecursionError) as error:

@@ -11,7 +11,7 @@ from rich.console import Console
 from rich.text import Text
 from rich.tree import Tree
 
-from tocsin.stream.apps.cli.support.options import printable
+from tocsin.stream.apps.cli.support.options import printable, shorten
 from tocsin.stream.apps.cli.support.visible_nodes import select_visible_nodes
 from tocsin.stream.base.common.wording import format_count, format_score
 
@@ -230,5 +230,4 @@ def _format_values(values: Sequence[Value]) -> str:
 
 
 def _truncate(text: str) -> str:
-    text = printable(text)
-    return text if len(text) <= SHOWN_CHARACTERS else f"{text[:SHOWN_CHARACTERS]}… ({len(text):,} characters)"
+    return shorten(printable(text), SHOWN_CHARACTERS)
