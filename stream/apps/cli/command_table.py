@@ -79,6 +79,13 @@ def _add(
     to.command(name, cls=Command, help=_help(command), epilog=_epilog(*examples), rich_help_panel=panel)(command)
 
 
+def _add_group(name: str, panel: str, help_: str, *examples: str) -> typer.Typer:
+    """Register a group of commands with examples for its help."""
+    group = typer.Typer(cls=Group, no_args_is_help=True)
+    app.add_typer(group, name=name, help=help_, epilog=_epilog(*examples), rich_help_panel=panel)
+    return group
+
+
 def _help(command: Callable[..., None]) -> str:
     """Return a command's docstring with each paragraph on one line, so that the terminal decides where to wrap."""
     return "\n\n".join(" ".join(text.split()) for text in (inspect.getdoc(command) or "").split("\n\n"))
@@ -166,13 +173,12 @@ _add(
 )
 _add(verify, INSPECT_PANEL, "tocsin verify", "tocsin verify flights.jsonl --sample 200 --seconds 60")
 
-subscriptions = typer.Typer(cls=Group, no_args_is_help=True)
-app.add_typer(
-    subscriptions,
-    name="subscriptions",
-    help="Show the subscriptions that the job has accepted and their match counts; pause and resume them.",
-    epilog=_epilog("tocsin subscriptions list --label desk=ops", "tocsin subscriptions get late-jfk"),
-    rich_help_panel=INSPECT_PANEL,
+subscriptions = _add_group(
+    "subscriptions",
+    INSPECT_PANEL,
+    "Show the subscriptions that the job has accepted and their match counts; pause and resume them.",
+    "tocsin subscriptions list --label desk=ops",
+    "tocsin subscriptions get late-jfk",
 )
 _add(
     subscriptions_list,
@@ -187,13 +193,8 @@ _add(subscriptions_top, INSPECT_PANEL, "tocsin subscriptions top --limit 10", na
 _add(subscriptions_pause, MAINTAIN_PANEL, "tocsin subscriptions pause late-jfk", name="pause", to=subscriptions)
 _add(subscriptions_resume, MAINTAIN_PANEL, "tocsin subscriptions resume late-jfk", name="resume", to=subscriptions)
 
-alerts = typer.Typer(cls=Group, no_args_is_help=True)
-app.add_typer(
-    alerts,
-    name="alerts",
-    help="Show what is firing, and maintain the state of alert policies.",
-    epilog=_epilog("tocsin alerts firing"),
-    rich_help_panel=MAINTAIN_PANEL,
+alerts = _add_group(
+    "alerts", MAINTAIN_PANEL, "Show what is firing, and maintain the state of alert policies.", "tocsin alerts firing"
 )
 _add(
     alerts_firing,
@@ -205,27 +206,19 @@ _add(
 )
 _add(alerts_reset, MAINTAIN_PANEL, "tocsin alerts reset --yes", name="reset", to=alerts)
 
-rules = typer.Typer(cls=Group, no_args_is_help=True)
-app.add_typer(
-    rules,
-    name="rules",
-    help="Test rule files, and apply them to a job.",
-    epilog=_epilog("tocsin rules test rules/", "tocsin rules apply rules/ --prefix ops/"),
-    rich_help_panel=CLIENT_PANEL,
+rules = _add_group(
+    "rules",
+    CLIENT_PANEL,
+    "Test rule files, and apply them to a job.",
+    "tocsin rules test rules/",
+    "tocsin rules apply rules/ --prefix ops/",
 )
 _add(rules_test, INSPECT_PANEL, "tocsin rules test rules/ --prefix ops/ --strict", name="test", to=rules)
 _add(rules_diff, INSPECT_PANEL, "tocsin rules diff rules/ --prefix ops/", name="diff", to=rules)
 _add(rules_apply, CLIENT_PANEL, "tocsin rules apply rules/ --prefix ops/", name="apply", to=rules)
 _add(rules_schema, INSPECT_PANEL, "tocsin rules schema > rules.schema.json", name="schema", to=rules)
 
-terms = typer.Typer(cls=Group, no_args_is_help=True)
-app.add_typer(
-    terms,
-    name="terms",
-    help="Learn keyword weights from events.",
-    epilog=_epilog("tocsin terms learn > weights.json"),
-    rich_help_panel=CLIENT_PANEL,
-)
+terms = _add_group("terms", CLIENT_PANEL, "Learn keyword weights from events.", "tocsin terms learn > weights.json")
 _add(
     terms_learn,
     CLIENT_PANEL,
@@ -235,13 +228,11 @@ _add(
     to=terms,
 )
 
-convert = typer.Typer(cls=Group, no_args_is_help=True)
-app.add_typer(
-    convert,
-    name="convert",
-    help="Convert the rules of other systems to subscription records.",
-    epilog=_epilog("tocsin convert sigma rules > subscriptions.jsonl"),
-    rich_help_panel=CLIENT_PANEL,
+convert = _add_group(
+    "convert",
+    CLIENT_PANEL,
+    "Convert the rules of other systems to subscription records.",
+    "tocsin convert sigma rules > subscriptions.jsonl",
 )
 _add(
     convert_sigma,
@@ -252,13 +243,8 @@ _add(
     to=convert,
 )
 
-index = typer.Typer(cls=Group, no_args_is_help=True)
-app.add_typer(
-    index,
-    name="index",
-    help="Inspect and maintain the index; export and import subscriptions.",
-    epilog=_epilog("tocsin index stats"),
-    rich_help_panel=INSPECT_PANEL,
+index = _add_group(
+    "index", INSPECT_PANEL, "Inspect and maintain the index; export and import subscriptions.", "tocsin index stats"
 )
 _add(
     index_stats, INSPECT_PANEL, "tocsin index stats", "tocsin index stats --sample 10000 --json", name="stats", to=index

@@ -62,10 +62,10 @@ def index_stats(
     """
     settings, snapshot = open_snapshot(context, index, version, config, overrides)
     from tocsin.index.segments.statistics_store import read_total
-    from tocsin.index.tools.stats import parts, sizes, summarise_subscriptions
+    from tocsin.index.tools.stats import parts, sizes
 
     observed = read_total(settings.job.index_dir)
-    known, found = sizes(snapshot), _contents(snapshot, limit, sample, summarise_subscriptions)
+    known, found = sizes(snapshot), _contents(snapshot, limit, sample)
     direct = {id_: why for live in snapshot.segments for id_, why in live.segment.direct(live.dead).items()}
     if json:
         _print_json(known, parts(snapshot), found, observed, limit, direct)
@@ -79,18 +79,18 @@ def index_stats(
         _print_direct(shown, direct, limit)
 
 
-def _contents(snapshot: Snapshot, limit: int, sample: int | None, contents: Any) -> SubscriptionSummary:
+def _contents(snapshot: Snapshot, limit: int, sample: int | None) -> SubscriptionSummary:
     import numpy as np
 
     from tocsin.index.tools.live import live_addresses, read_subscriptions
+    from tocsin.index.tools.stats import summarise_subscriptions
 
     locations = live_addresses(snapshot)
     if sample is not None and sample < len(locations):
         locations = np.random.default_rng(0).choice(locations, sample, replace=False, shuffle=False)
-    found: SubscriptionSummary = contents(
+    return summarise_subscriptions(
         with_progress(read_subscriptions(snapshot, locations), len(locations), "reading subscriptions"), limit
     )
-    return found
 
 
 def _print_sizes(shown: Console, known: Sizes) -> None:

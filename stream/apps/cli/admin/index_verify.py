@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import random
 from itertools import islice
-from typing import TYPE_CHECKING, Annotated
+from typing import Annotated
 
 import msgspec
 import typer
@@ -21,9 +21,6 @@ from tocsin.stream.apps.cli.support.oracle_check import compare_with_oracle
 from tocsin.stream.base.common.console import console
 from tocsin.stream.base.common.exit_codes import FAILURE
 from tocsin.stream.base.common.wording import format_count
-
-if TYPE_CHECKING:
-    from tocsin.index.tools.verify import VerificationReport
 
 SAMPLED_SUBSCRIPTIONS = 1_000
 """Number of randomly chosen subscriptions whose values are used to generate test events."""
@@ -149,11 +146,8 @@ def _compare(directory: str, findings: Findings, sample: int, seconds: float, se
         return
     chosen = np.random.default_rng(seed).choice(locations, min(SAMPLED_SUBSCRIPTIONS, len(locations)), replace=False)
     events = probes(list(read_subscriptions(snapshot, chosen)), sample, random.Random(seed))
-    _record_report(findings, sample, compare_with_oracle(snapshot, events, seed, seconds))
-
-
-def _record_report(findings: Findings, events: int, report: VerificationReport) -> None:
-    findings.events, findings.subscriptions = events, report.subscriptions
+    report = compare_with_oracle(snapshot, events, seed, seconds)
+    findings.events, findings.subscriptions = sample, report.subscriptions
     findings.matches, findings.differing = report.matches, report.differing
 
 
