@@ -6,12 +6,11 @@ from threading import Thread
 from time import monotonic
 
 from tocsin.stream.alerts.delays import find_clock_cause
-from tocsin.stream.base.common.offsets import Offsets, SourceTopics, covers
+from tocsin.stream.base.common.offsets import Offsets, SourceTopics, covers, distance
 from tocsin.stream.base.common.stop import StopRequest
 from tocsin.stream.base.common.wording import LogFunction, format_count
 from tocsin.stream.commit.progress import IndexProgress, Stopping
 from tocsin.stream.kafka.clients import BrokerMetadata
-from tocsin.stream.monitoring.reporter import lag
 from tocsin.stream.queries.running_queries import RunningQueries
 
 TRANSACTION_SECONDS = 60.0
@@ -43,12 +42,12 @@ def await_load(
     TocsinError
         The query has failed, or Spark's JVM has exited.
     """
-    total, began = lag(end, progress.indexed), monotonic()
+    total, began = distance(progress.indexed, end), monotonic()
     while not progress.reaches(end, 1.0, restarts=False):
         queries.check()
         if stop.requested:
             raise Stopping
-        left = lag(end, progress.indexed)
+        left = distance(progress.indexed, end)
         rate = (total - left) / (monotonic() - began)
         speed = f", {rate:,.0f} per second" if rate else ""
         summary = f"loading subscriptions, {format_count(left, 'record')} to go{speed}"

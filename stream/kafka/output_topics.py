@@ -47,7 +47,7 @@ def check_output_topics(settings: Settings, log: LogFunction) -> None:
         A topic's size limit is too low for any record.
     """
     configs = _describe(settings)
-    for topic in _names(settings):
+    for topic in settings.topics.written_topics:
         if (config := configs.get(topic)) is None:
             log(
                 f"warning: cannot read the configuration of the topic {topic}, so its max.message.bytes is not "
@@ -139,7 +139,9 @@ class OutputTopics:
         if error.code() == KafkaError.INVALID_RECORD:
             configs = _describe(self._settings)
             self._compacted = {
-                topic for topic in _names(self._settings) if topic not in configs or configs[topic].compacted
+                topic
+                for topic in self._settings.topics.written_topics
+                if topic not in configs or configs[topic].compacted
             }
 
 
@@ -157,10 +159,6 @@ def describe_removal(topic: str) -> Rejection:
     )
 
 
-def _names(settings: Settings) -> tuple[str, ...]:
-    return settings.topics.written_topics
-
-
 def _copies(settings: Settings) -> set[str | None]:
     """Return the topics of forwarded records, which may well be compacted like their source."""
     topics = settings.topics
@@ -172,7 +170,7 @@ def _copies(settings: Settings) -> set[str | None]:
 
 
 def _with_internal(settings: Settings) -> tuple[str, ...]:
-    return *_names(settings), state_topic_of(settings), alert_topic_of(settings)
+    return *settings.topics.written_topics, state_topic_of(settings), alert_topic_of(settings)
 
 
 def _describe(settings: Settings) -> dict[str, TopicConfig]:

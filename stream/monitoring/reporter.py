@@ -9,7 +9,6 @@ from pathlib import Path
 import msgspec
 
 from tocsin.index.segments.storage.permissions import open_private
-from tocsin.stream.base.common.offsets import Offsets
 from tocsin.stream.base.config.job_log import JobLog
 from tocsin.stream.monitoring import metrics
 from tocsin.stream.monitoring.catch_up import CatchUp
@@ -95,8 +94,3 @@ class Reporter:
             self._can_write = False
         else:
             self._can_write = True
-
-
-def lag(end: Offsets, position: Offsets) -> int:
-    """Return the number of offsets between a position and the topic's end."""
-    return sum(max(0, offset - position.get(partition, 0)) for partition, offset in end.items())

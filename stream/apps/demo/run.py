@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import shutil
 import tempfile
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
@@ -304,11 +303,8 @@ def _compiling(kernels: str) -> Iterator[None]:
 def _folder(keep: Path | None) -> Iterator[Path]:
     """Yield ``keep``, or a temporary directory that is removed afterwards."""
     if keep is None:
-        folder = Path(tempfile.mkdtemp(prefix="tocsin-demo-"))
-        try:
-            yield folder
-        finally:
-            shutil.rmtree(folder, ignore_errors=True)
+        with tempfile.TemporaryDirectory(prefix="tocsin-demo-", ignore_cleanup_errors=True) as folder:
+            yield Path(folder)
         return
     try:
         if keep.exists() and (not keep.is_dir() or any(keep.iterdir())):

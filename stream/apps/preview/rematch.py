@@ -5,9 +5,6 @@ from __future__ import annotations
 from functools import partial
 from typing import NamedTuple
 
-import pyarrow as pa
-from confluent_kafka import Message
-
 from tocsin.index.primitives.columns.byte_rows import ByteRows
 from tocsin.index.search.reader import Snapshot
 from tocsin.index.segments.shards import shard_numbers
@@ -19,9 +16,8 @@ from tocsin.schemas.semantics.reference.oracle import match_subscription
 from tocsin.schemas.semantics.reference.routing import sees_tombstones
 from tocsin.stream.apps.preview.recent_events import Sample, decode_records, read_offsets
 from tocsin.stream.base.config.settings import Settings
+from tocsin.stream.queries.reread import to_record_batch
 from tocsin.stream.records.decoding import Decoding
-from tocsin.stream.records.messages import headers_of
-from tocsin.stream.records.record_headers import COLUMN_TYPE
 from tocsin.stream.state.startup.config_checks import event_decoding
 from tocsin.stream.tasks.match_task import JobRanking, MatchTask
 from tocsin.stream.tasks.spool import SpoolPlan
@@ -58,7 +54,7 @@ def rematch(settings: Settings, snapshot: Snapshot, at: Position, id_: str | Non
     task = _task(settings, snapshot, at.topic, event_decoding(settings).of_topic(at.topic))
     is_tombstone = settings.job.forwards and task.decoding.is_tombstone(records[own[0]].value())
     sample, _ = decode_records(settings, [records[own[0]]], is_tombstone)
-    batch, report = _to_batch(records), VerificationReport(complete=True)
+    batch, report = to_record_batch(records), VerificationReport(complete=True)
     for shard in _shards(snapshot, id_):
         decoded = decode_block(task, shard, batch, is_tombstone)
         if own[0] not in decoded.rows:
@@ -134,16 +130,3 @@ def _shards(snapshot: Snapshot, id_: str | None) -> list[Snapshot]:
     numbers = range(count) if id_ is None else shard_numbers(ByteRows.of([id_.encode()]), count).tolist()
     parts = ([live for live in snapshot.segments if live.entry.segment.shard == number] for number in numbers)
     return [Snapshot(snapshot.version, segments, snapshot.absorbed, count) for segments in parts]
-
-
-def _to_batch(records: list[Message]) -> pa.RecordBatch:
-    return pa.record_batch(
-        {
-            "key": pa.array([record.key() for record in records], pa.binary()),
-            "value": pa.array([record.value() for record in records], pa.binary()),
-            "partition": pa.array([record.partition() for record in records], pa.int32()),
-            "offset": pa.array([record.offset() for record in records], pa.int64()),
-            "millis": pa.array([record.timestamp()[1] for record in records], pa.int64()),
-            "headers": pa.array([headers_of(record) for record in records], COLUMN_TYPE),
-        }
-    )

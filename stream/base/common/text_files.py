@@ -30,11 +30,6 @@ def read_document(chunks: Iterable[bytes], name: str) -> bytes:
     return bytes(content)
 
 
-def detect_encoding(head: bytes) -> str:
-    """Return the codec for a text that starts with these bytes, from its byte order mark or its zero bytes."""
-    return json.detect_encoding(head)
-
-
 def decode_text(data: bytes, name: str) -> str:
     """Return the text of the file ``name`` without a byte order mark, and with line feeds as line ends.
 
@@ -43,7 +38,7 @@ def decode_text(data: bytes, name: str) -> str:
     TocsinError
         The bytes are not valid in the detected encoding.
     """
-    encoding = detect_encoding(data)
+    encoding = json.detect_encoding(data)  # by the byte order mark or the zero bytes
     try:
         return data.decode(encoding).replace("\r\n", "\n").replace("\r", "\n")
     except UnicodeDecodeError as error:

@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 import codecs
+import json
 import re
 from typing import Final
 
 from tocsin.schemas.codecs.other_formats import is_utf8
 from tocsin.schemas.errors import TocsinError
-from tocsin.stream.base.common.text_files import detect_encoding
 
 WINDOWS_1252: Final = {code: bytes([code]).decode("cp1252", "ignore") or chr(code) for code in range(0x80, 0xA0)}
 """The characters that Windows has in the place of the control characters of Latin-1."""
@@ -61,7 +61,7 @@ def _choose_codec(data: bytes, stated: str | None, warnings: dict[str, str]) -> 
     declaration = _DECLARATION.search(data[:2000].replace(b"\0", b""))
     label = stated or (declaration[1].decode().lower() if declaration else None)
     codec = _find_codec(label or "utf-8")
-    found = detect_encoding(data)
+    found = json.detect_encoding(data)
     is_marked = found != "utf-8"
     if not is_marked and (stated or not _contradicts(data, codec)):
         if codec is None:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import codecs
 import io
+import json
 import os
 import stat
 import sys
@@ -16,7 +17,7 @@ from typing import BinaryIO, Final, NamedTuple
 
 from tocsin.schemas.errors import TocsinError
 from tocsin.stream.apps.cli.support.options import UsageError, read_error
-from tocsin.stream.base.common.text_files import detect_encoding, encoding_error
+from tocsin.stream.base.common.text_files import encoding_error
 
 CHUNK_BYTES: Final = 1 << 16
 HEAD_BYTES: Final = 4096
@@ -166,7 +167,7 @@ class Source:
             raise TocsinError(f"the gzip data of {self.name} is truncated; copy the file again")
 
     def _transcode(self, chunks: Iterator[bytes]) -> Iterator[bytes]:
-        detected = detect_encoding(self.head)
+        detected = json.detect_encoding(self.head)
         encoding = self._encoding if detected == "utf-8" else detected
         if encoding.startswith("utf-8"):
             yield from chunks
