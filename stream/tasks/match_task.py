@@ -90,15 +90,11 @@ class MatchTask(msgspec.Struct, frozen=True):
         return self.keeps_unmatched or self.emit == "forward"
 
 
-Record = tuple[bytes | None, bytes, int, int, int]
-"""An event's Kafka record: key, value, partition, offset and timestamp in milliseconds."""
-
-
 class MatchedBlock(NamedTuple):
-    """A block of events with its matches. ``found`` refers to events by their index in ``records`` and ``events``.
+    """A block of events with its matches. ``found`` refers to events by their index in ``batch`` and ``events``.
 
     ``copied`` has each event's headers for its notifications, in MessagePack. It is empty if the job copies none.
-    ``batch`` has the same records as ``records``, in the columns ``key, value, partition, offset, millis``. ``source``
+    ``batch`` has the Kafka records of the events, in the columns ``key, value, partition, offset, millis``. ``source``
     has the task's input that the block came from, and ``rows`` each event's row in it. ``encode_bodies`` takes
     ascending indices of events, and returns their bodies for notifications.
     """
@@ -106,7 +102,6 @@ class MatchedBlock(NamedTuple):
     snapshot: Snapshot
     found: MergedMatches
     block: EventBlock
-    records: Sequence[Record]
     events: Sequence[Event]
     letters: list[DeadLetter]
     copied: Sequence[msgspec.Raw]
