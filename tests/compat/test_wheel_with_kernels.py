@@ -8,6 +8,7 @@ import venv
 
 import pytest
 
+from benchmarks.support.job_start import await_ready
 from tests.e2e.harness import PATIENCE, Client, JobUnderTest, Topics
 from tests.support.installation import PIP, ROOT, run
 from tocsin.index.primitives.jit.target import processor
@@ -21,7 +22,6 @@ pytestmark = [
 EXAMPLE = """
 import tocsin
 from tocsin.index.api import oracle_search
-from benchmarks.support.job_start import await_ready
 
 del oracle_search.best_matches
 matcher = tocsin.Matcher()

@@ -4,9 +4,9 @@ import signal
 
 from tests.e2e.exchange import Exchange
 from tests.e2e.harness import PATIENCE, running_job
+from tests.support.stream.failpoint_places import TASK_PLACES
 from tests.support.waiting import wait_for
 from tocsin.stream.commit.checkpoint import last_batches
-from tests.support.stream.failpoint_places import TASK_PLACES
 
 LIMIT = 40_000
 """The setting ``job.spool_bytes``. The tasks commit if half as much output is expected."""

@@ -10,6 +10,7 @@ from contextlib import closing
 from confluent_kafka import Producer
 from confluent_kafka.admin import AdminClient, NewPartitions
 
+from benchmarks.support.job_start import await_ready
 from tests.e2e.harness import PATIENCE, Client, JobUnderTest, Topics, set_topic_config
 from tests.e2e.job_thread import SPARK_START
 from tests.support.stream.scrape import get, samples
@@ -18,7 +19,6 @@ from tocsin.stream.base.common.lock import read_holder
 from tocsin.stream.commit.checkpoint import last_batches
 from tocsin.stream.kafka.topics import ensure_topics
 from tocsin.stream.monitoring.status import status_of
-from benchmarks.support.job_start import await_ready
 
 NANOSECONDS = 1_767_225_600_000_000_000
 

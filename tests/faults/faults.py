@@ -19,8 +19,8 @@ from tests.faults.disk import SmallDisk
 from tests.faults.proxy import HOST, Proxy
 from tests.faults.world import CUT_OFF, Unexplained, World, forked_workers, is_daemon
 from tests.support.stream.brokers import Broker
-from tocsin.schemas.errors import TocsinError
 from tests.support.stream.failpoint_places import ALERT_PLACES, PLACES, TASK_PLACES
+from tocsin.schemas.errors import TocsinError
 
 TRANSACTION_SECONDS = 5.0
 PAUSE_SECONDS = TRANSACTION_SECONDS + 2

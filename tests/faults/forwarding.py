@@ -12,11 +12,11 @@ from confluent_kafka.admin import AdminClient, NewTopic
 from tests.e2e.harness import PATIENCE, quiet
 from tests.faults.history import Verdict
 from tests.support.schemas.routing_oracle import Router
+from tests.support.stream.committed_records import ReopeningReader
 from tests.support.stream.routing import Record, as_record
 from tests.support.waiting import wait_for
 from tocsin.schemas.codecs.json_codec import decode_subscription
 from tocsin.stream.apps.client.reading.dead_letters import decode_dead_letter
-from tests.support.stream.committed_records import ReopeningReader
 from tocsin.stream.kafka.partitioners import partition_of
 from tocsin.stream.records.decoding import Decoding
 from tocsin.stream.records.reference_decoding import decode_record

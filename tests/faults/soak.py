@@ -31,6 +31,7 @@ from benchmarks.harness.load import LatencyProbe
 from benchmarks.support import processes
 from benchmarks.support.command import amount, count_or_none, parser
 from benchmarks.support.command import run as run_command
+from benchmarks.support.job_start import await_ready
 from benchmarks.support.results import require_file
 from tests.e2e.harness import Client, JobUnderTest, set_topic_config
 from tests.faults.driver import USUAL_THRESHOLDS
@@ -40,7 +41,6 @@ from tests.faults.world import World
 from tests.support.stream.brokers import Broker
 from tocsin.index.segments.manifest import latest
 from tocsin.stream.kafka.topics import ensure_topics
-from benchmarks.support.job_start import await_ready
 
 KIND = "none"
 ROUND_SECONDS = 5.0

@@ -6,12 +6,12 @@ from collections.abc import Callable
 from functools import cache
 from typing import Final
 
+from tocsin.stream.base.config import kafka_tables
 from tocsin.stream.records.decoding import Decoding
 from tocsin.stream.workers.event_formats.avro import AvroFormat, ContainerFormat, RegistryAvroFormat
 from tocsin.stream.workers.event_formats.base import EventFormat
 from tocsin.stream.workers.event_formats.protobuf import PlainProtobufFormat, RegistryProtobufFormat
 from tocsin.stream.workers.event_formats.text import BytesFormat, ConnectFormat, JsonFormat
-from tocsin.stream.base.config import kafka_tables
 
 FORMATS: Final[dict[kafka_tables.EventFormat, Callable[[Decoding], EventFormat]]] = {
     "json": JsonFormat,

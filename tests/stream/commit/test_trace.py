@@ -8,10 +8,10 @@ from pathlib import Path
 import msgspec
 import pytest
 
+from tests.support.stream.failpoint_places import PLACES
 from tocsin.stream.commit import failpoints
 from tocsin.stream.commit.trace import TRACE, VARIABLE, BatchTrace
 from tocsin.stream.tasks.rows import Counts
-from tests.support.stream.failpoint_places import PLACES
 
 
 def test_each_batch_writes_a_line_with_its_failpoint_times(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -9,6 +9,7 @@ import pytest
 from tocsin.schemas.codecs.registry.lookup import RegistryUnavailable
 from tocsin.schemas.errors import TocsinError, ValidationError
 from tocsin.schemas.limits import Limits
+from tocsin.stream.base.config.kafka_tables import EventFormat
 from tocsin.stream.records.decoding import (
     Decoding,
     event_decoder,
@@ -17,7 +18,6 @@ from tocsin.stream.records.decoding import (
     subscription_decoder,
 )
 from tocsin.stream.records.registry import RegistryClient
-from tocsin.stream.base.config.kafka_tables import EventFormat
 
 pytestmark = pytest.mark.core
 

@@ -8,6 +8,7 @@ import msgspec
 import pyarrow as pa
 import pytest
 
+from tests.support.stream.notification_encoder import notification_encoder
 from tests.support.stream.worker_records import RECORDS
 from tests.support.stream.worker_tasks import index_entries, run_tasks
 from tocsin.index.events.event_block import EventBlock
@@ -23,7 +24,6 @@ from tocsin.stream.tasks.tally import MatchTally, decode_tally
 from tocsin.stream.workers import notifications
 from tocsin.stream.workers.event_formats.text import json_body
 from tocsin.stream.workers.matcher import index_reader
-from tests.support.stream.notification_encoder import notification_encoder
 
 ALPHABET = 'ab,"\\/\n\0\x1f\x7f é\u2028😀{}'
 TOPICS = ("default", "alerts", "billing", "x" * 249)

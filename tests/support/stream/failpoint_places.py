@@ -25,4 +25,3 @@ ALERT_PLACES = (
     "alerts.snapshot",
 )
 """The failpoints of a job with alert policies, in protocol order."""
-
