@@ -8,6 +8,7 @@ from types import SimpleNamespace
 import pytest
 
 from tests.support.stream.committing_tasks import END, Killed, kill
+from tests.support.stream.failpoint_places import TASK_PLACES
 from tests.support.waiting import wait_for
 from tocsin.stream.base.config.query_names import state_topic_of
 from tocsin.stream.commit import failpoints, fallback, task_output
@@ -62,7 +63,7 @@ def test_the_choice_follows_the_expected_output_for_each_wave_of_tasks(job):
     assert not chooses_tasks(30_000)
 
 
-@pytest.mark.parametrize("place", failpoints.TASK_PLACES[1:])
+@pytest.mark.parametrize("place", TASK_PLACES[1:])
 def test_the_driver_continues_after_a_task_whose_retry_cannot_write(job, at, monkeypatch, place):
     """The retry reports an outdated offset, and leaves an open transaction as it is."""
 

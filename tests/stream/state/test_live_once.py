@@ -2,6 +2,7 @@
 
 import pytest
 
+from tests.support.stream.failpoint_places import PLACES
 from tests.support.stream.indexing import instances
 from tocsin.index.updates import id_search
 from tocsin.stream.commit import failpoints
@@ -41,7 +42,7 @@ def test_an_id_that_the_state_has_lost_is_still_replaced(job):
 
 
 @pytest.mark.parametrize(
-    "place", ["subscriptions.recording", *(place for place in failpoints.PLACES if place.startswith("subscriptions"))]
+    "place", ["subscriptions.recording", *(place for place in PLACES if place.startswith("subscriptions"))]
 )
 def test_an_interrupted_import_of_old_and_new_ids_is_completed(job, monkeypatch, place):
     def reach(reached):
