@@ -1,4 +1,4 @@
-"""What an edit that keeps a subscription's state does to its entries. No function passes over them twice."""
+"""What an edit that keeps a subscription's state does to its entries. Each function passes over all entries once."""
 
 from __future__ import annotations
 
@@ -56,11 +56,6 @@ def postpone_deadlines(tables: Tables, slots: Int64s, time: int) -> None:
     tables.waits[lapsing, at.LAPSES] = np.maximum(tables.waits[lapsing, at.LAPSES], time + LAPSE)
 
 
-def note_gap(tables: Tables, slots: list[int], time: int) -> None:
-    """Record that some slots have not seen every partition before a time."""
-    tables.rules[slots, at.COMPLETE_FROM] = np.maximum(tables.rules[slots, at.COMPLETE_FROM], time)
-
-
 def limit_deadlines(tables: Tables, time: int) -> None:
     """Let no deadline count from later than a time or its key's newest match, as one from a wrong clock would."""
     entries, waits = tables.entries[: tables.counters[at.ENTRIES]], tables.waits
@@ -68,6 +63,7 @@ def limit_deadlines(tables: Tables, time: int) -> None:
     np.minimum(entries[:, at.DEADLINE], starts + durations, out=entries[:, at.DEADLINE], where=durations != 0)
     lapsed = np.flatnonzero(waits[: len(entries), at.LAPSES])
     waits[lapsed, at.LAPSES] = np.minimum(waits[lapsed, at.LAPSES], starts[lapsed] + LAPSE)
+    tables.rules[:, at.COMPLETE_FROM] = np.minimum(tables.rules[:, at.COMPLETE_FROM], time)
     rebuild_timers(tables)
 
 

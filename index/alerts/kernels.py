@@ -13,7 +13,15 @@ from tocsin.index.alerts import layout as at
 from tocsin.index.alerts.key_times import is_late, note_time, precedes_window, time_of
 from tocsin.index.alerts.layout import NONE, Tables
 from tocsin.index.alerts.references import has_changed
-from tocsin.index.alerts.run_rules import end_run, end_unmatched_runs, has_lapsed, is_unmatched_run, lapse, open_run
+from tocsin.index.alerts.run_rules import (
+    end_run,
+    end_unmatched_runs,
+    has_lapsed,
+    has_lasted,
+    is_unmatched_run,
+    lapse,
+    open_run,
+)
 from tocsin.index.alerts.silence_rules import break_silence, expect, is_awaited, meet_deadline
 from tocsin.index.alerts.steady_runs import MIN_MEMBERS, continue_runs, skip_closed_runs
 from tocsin.index.alerts.steps import GROUP, SCORE, SLOT, Groups
@@ -173,8 +181,7 @@ def _is_due(groups: Groups, group: Int, entry: Int, time: Int, tables: Tables) -
             open_run(groups, group, entry, tables)
         if entries[entry, at.FLAGS] & at.HAS_NOTIFIED:
             return rules[slot, at.REPEAT] != 0 and time >= entries[entry, at.NOTIFIED] + rules[slot, at.REPEAT]
-        started = max(entries[entry, at.STARTED], rules[slot, at.COMPLETE_FROM])
-        return not rules[slot, at.FOR] or time - started >= rules[slot, at.FOR]
+        return not rules[slot, at.FOR] or has_lasted(time, entry, tables)
     if kind == at.EACH_MATCH:
         return True
     if kind == at.COMPARES_VALUES:

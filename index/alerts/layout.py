@@ -43,8 +43,8 @@ FIRST_RULES, LAG_RULES, CURRENT_RULES = 1, 6, 6
 Version 2, of release 0.3.0, differs from 3 only in the order in which the job merges partitions. Version 3, of release
 0.4.0, differs from 4 only in that an edit discards the matches that wait for the merge. Version 4, of release
 0.5.0, differs from 5 only in that every alert has the latest topic and labels. Version 5, of releases 0.6.0 to
-0.9.0, ignores a key's lag and `COMPLETE_FROM`. All else that is new in 6 depends on columns and policies that earlier
-logs lack.
+0.9.0, ignores a key's lag, `COMPLETE_FROM` and `COMPLETE_UNTIL`. All else that is new in 6 depends on columns and
+policies that earlier logs lack.
 """
 
 CAP_KEY = 0
@@ -72,7 +72,7 @@ event needs to end a run at once. With a cap, ``COUNT`` and ``WITHIN`` are the c
 """
 
 COMPLETE_FROM = STORED_RULE_COLUMNS
-"""The time from which a subscription has seen every partition, if an edit split a backlog, or else `NEVER`.
+"""The time from which a subscription has seen every partition, if it began during a backlog, or else `NEVER`.
 
 No silence, lapse or ``for`` counts from earlier. Snapshots store this column as an optional array.
 """
@@ -119,7 +119,7 @@ ENTRY_BYTES = 128
 
 BLOB_HEADER = 2
 
-STORED_COUNTERS, COUNTERS = 18, 20
+STORED_COUNTERS, COUNTERS = 18, 21
 ENTRIES, WORDS, TIMERS, EVENTS, CLOCK, NOW, FULL_BYTES, LIMIT_BYTES, NEXT_COMPACTION, OUTPUTS = range(10)
 """The used lengths of three arrays; the events so far; the clock and the time of processing; the size at which the
 state is compacted, and its limit; the clock at which it is compacted; and the used length of the output."""
@@ -128,8 +128,12 @@ RULES, GRACE, ALL_SUPPRESSED, ALL_LATE, LATE_SLOT, LATE_BEFORE = range(10, 16)
 """The version of the rules; the grace period; and totals, with the slot of the last case and the time that made it
 late. Two more stored counters are unused."""
 
-ALL_IGNORED, IGNORED_SLOT = range(STORED_COUNTERS, COUNTERS)
-"""The ignored matches, and the slot of the last one. Snapshots omit these: only differences are read."""
+ALL_IGNORED, IGNORED_SLOT, COMPLETE_UNTIL = range(STORED_COUNTERS, COUNTERS)
+"""Snapshots omit these: the ignored matches, of which only differences are read, and the slot of the last one.
+
+``COMPLETE_UNTIL`` is ``-NEVER``, except while versions that end judge events beyond the watermark. It is then the
+watermark, and no silence, lapse or ``for`` counts beyond it.
+"""
 
 OUT_GROUP, OUT_SLOT, OUT_STATUS, OUT_SCORE, OUT_BLOB, OUT_INCIDENT, OUT_WAIT_START, OUT_PLACE, OUT_TOTAL = range(9)
 """``OUT_BLOB`` is the last match of a silence, the key of a lapsed run, or a reference. Only the first two have the

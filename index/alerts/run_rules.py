@@ -84,7 +84,17 @@ def has_lapsed(groups: Groups, event: Int, entry: Int, tables: Tables) -> Bool:
     """Return whether a run's deadline precedes an event, although the clock has not reached it."""
     if not tables.entries[entry, at.FLAGS] & at.IS_LAPSING:
         return False
-    return earliest_arrival(groups, event, entry, tables) >= lapse_of(entry, tables)
+    arrival = earliest_arrival(groups, event, entry, tables)
+    return min(arrival, tables.counters[at.COMPLETE_UNTIL]) >= lapse_of(entry, tables)
+
+
+@inlined
+def has_lasted(time: Int, entry: Int, tables: Tables) -> Bool:
+    """Return whether a run with a match at this time is known to have lasted as long as its ``for``."""
+    rules, counters, slot = tables.rules, tables.counters, tables.entries[entry, at.SLOT]
+    if max(time, counters[at.CLOCK]) < rules[slot, at.COMPLETE_FROM] + rules[slot, at.FOR]:  # a key can be slow
+        return False
+    return min(time, counters[at.COMPLETE_UNTIL]) - tables.entries[entry, at.STARTED] >= rules[slot, at.FOR]
 
 
 @kernel

@@ -43,7 +43,8 @@ def break_silence(groups: Groups, group: Int, entry: Int, score: Int, tables: Ta
         if is_blob_empty(entry, tables):  # release 0.2.0 dropped the key of a silence
             store_text(groups.data, groups.data_offsets, group, False, entry, tables)
         return
-    is_overdue = flags & at.ARMED != 0 and earliest >= deadline_of(entry, tables)
+    silent_until = min(earliest, tables.counters[at.COMPLETE_UNTIL])
+    is_overdue = flags & at.ARMED != 0 and silent_until >= deadline_of(entry, tables)
     if is_overdue:
         entries[entry, at.DEADLINE] = deadline_of(entry, tables)
         _report_silence(group, entry, tables)

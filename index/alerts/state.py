@@ -21,7 +21,6 @@ from tocsin.index.alerts.edits import (
     affects_entries,
     expected_keys,
     limit_deadlines,
-    note_gap,
     postpone_deadlines,
     revise_entries,
 )
@@ -85,6 +84,7 @@ class AlertState:
         counters = np.zeros(at.COUNTERS, np.int64)
         counters[[at.CLOCK, at.NOW, at.NEXT_COMPACTION]] = at.NEVER
         counters[[at.LIMIT_BYTES, at.RULES, at.GRACE]] = memory_bytes, at.CURRENT_RULES, grace
+        counters[at.COMPLETE_UNTIL] = -at.NEVER
         self._tables = allocate(np.zeros((0, at.RULE_COLUMNS), np.int64), counters)
 
     def __len__(self) -> int:
@@ -193,17 +193,20 @@ class AlertState:
             self._compact()
 
     @contextmanager
-    def restricted_to(self, ids: Iterable[bytes], since: int) -> Iterator[None]:
-        """Let `process` apply events to these subscriptions alone. Afterwards they ignore those before ``since``."""
+    def restricted_to(self, ids: Iterable[bytes], since: int, complete_until: int) -> Iterator[None]:
+        """Let `process` apply events to these subscriptions alone. Afterwards they ignore those before ``since``.
+
+        Events that are later than ``complete_until`` may be missing.
+        """
         slots, starts = [self._slots[id_] for id_ in ids], self._tables.rules[:, at.SINCE].copy()
-        note_gap(self._tables, slots, self.read_until)
         self._tables.rules[:, at.SINCE] = at.NOWHERE
         self._tables.rules[slots, at.SINCE] = starts[slots]
         starts[slots] = np.maximum(starts[slots], since)
+        self._tables.counters[at.COMPLETE_UNTIL] = complete_until
         try:
             yield
         finally:
-            self._tables.rules[:, at.SINCE] = starts
+            self._tables.rules[:, at.SINCE], self._tables.counters[at.COMPLETE_UNTIL] = starts, -at.NEVER
 
     def start_deadlines(self, time: int) -> None:
         """Start the deadlines of new expected keys, of evicted ones if there is room, and of resumed subscriptions."""
@@ -332,7 +335,7 @@ class AlertState:
             if new.paused or is_resumed:
                 rules[slot, at.SINCE] = at.NOWHERE if new.paused else since
             if is_resumed:
-                note_gap(self._tables, [slot], self.read_until)
+                rules[slot, at.COMPLETE_FROM] = max(rules[slot, at.COMPLETE_FROM], self.read_until)
             if options.expect or (is_resumed and options.silence):
                 rules[slot, at.IS_STARTING], self._has_unstarted = at.AT_NEXT_TIME, True
                 rules[slot, at.IS_RESUMING] |= is_resumed

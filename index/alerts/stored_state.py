@@ -84,6 +84,7 @@ def decode_state(arrays: Mapping[str, Any]) -> StoredState:
     if (version := counters[at.RULES]) > at.CURRENT_RULES:
         raise _unknown_state(f"has version {version} of the rules, and this release knows up to {at.CURRENT_RULES}")
     counters = np.pad(counters, (0, at.COUNTERS - at.STORED_COUNTERS))
+    counters[at.COMPLETE_UNTIL] = -at.NEVER
     rules = np.pad(rules.reshape(-1, at.STORED_RULE_COLUMNS), ((0, 0), (0, 1)), constant_values=at.NEVER)
     if "complete_from" in arrays:
         rules[:, at.COMPLETE_FROM] = np.frombuffer(arrays["complete_from"], "<i8")

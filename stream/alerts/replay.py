@@ -38,16 +38,20 @@ from tocsin.stream.records import alert_log
 from tocsin.stream.records.alert_log import ChangeList, Marker, Matches, Message, Start
 from tocsin.stream.records.record_times import MAX_WRONG, WINDOW
 
+_NO_GAP = -NEVER, NEVER
+
 
 class Progress(msgspec.Struct, array_like=True, forbid_unknown_fields=True):
     """By topic and partition, the offset and the time that the log has reached; and each stream's recent times.
 
-    ``has_backlog`` tells whether the last marker had unread partitions. Snapshots store it all.
+    ``watermark`` is the last marker's, or its clock if nothing was unread. ``has_backlog`` tells whether some
+    partitions can have been read further than others. Snapshots store it all.
     """
 
     offsets: dict[str, Offsets] = {}
     times: dict[str, dict[int, int]] = {}
     timelines: dict[Stream, Timeline] = {}
+    watermark: int = NEVER
     has_backlog: bool = False
 
 
@@ -139,10 +143,11 @@ class LogReplay:
                 removed, self._listed = sorted(set(self.state.ids()) - self._listed), None
         self.state.set_rules(changes.rules)
         self.state.waiting_from = self.waiting.first_logged
-        self.state.read_until = min(self._find_read_until(), now) if changes.rules >= LAG_RULES else NEVER
+        watermark, read_until = self._find_gap() if changes.rules >= LAG_RULES else _NO_GAP
+        self.state.read_until = min(read_until, now)
         if changes.judges_waiting and self.waiting.size:
             versions = dict.fromkeys(removed) | {new.id: new for new in changes.changed}
-            yield from self._judge_waiting(offset, versions)
+            yield from self._judge_waiting(offset, versions, watermark)
         self.state.update(changes.changed, removed, offset, changes.keeps_recipients)
         if changes.completes and self._skipped_at is not None:
             yield from self._release(-NEVER)  # they precede the gap, and can set deadlines too
@@ -151,13 +156,16 @@ class LogReplay:
         self.state.start_deadlines(now)
         self.last_change = changes.number
 
-    def _find_read_until(self) -> int:
-        """Return the time of the partition that is furthest ahead, if others can be behind it."""
-        if not self.progress.has_backlog or sum(map(len, self.progress.offsets.values())) < 2:
-            return NEVER
-        return max((timeline.latest for timeline in self.progress.timelines.values()), default=NEVER)
+    def _find_gap(self) -> tuple[int, int]:
+        """Return the times between which only some partitions have been read."""
+        progress = self.progress
+        if not progress.has_backlog or sum(map(len, progress.offsets.values())) < 2:
+            return _NO_GAP
+        return progress.watermark, max((timeline.latest for timeline in progress.timelines.values()), default=NEVER)
 
-    def _judge_waiting(self, offset: int, versions: dict[bytes, Definition | None]) -> Iterator[Firings]:
+    def _judge_waiting(
+        self, offset: int, versions: dict[bytes, Definition | None], watermark: int
+    ) -> Iterator[Firings]:
         """Pass the waiting events through those subscriptions whose new version would ignore or misjudge them."""
         active = (old for old in map(self.state.get, versions) if old is not None and not old.paused)
         find_span = cache(self.waiting.find_span)
@@ -169,7 +177,7 @@ class LogReplay:
             return has_keys or not ending.keys().isdisjoint(batch.ids)
 
         if ending:
-            with self.state.restricted_to(ending, since=offset):
+            with self.state.restricted_to(ending, since=offset, complete_until=watermark):
                 for batch, order in self.waiting.peek(is_relevant):
                     yield from self.state.process(batch, order)
 
@@ -194,6 +202,7 @@ class LogReplay:
             self.waiting.add(message, matches.batch)
         self.progress.offsets.setdefault(matches.topic, {})[matches.partition] = matches.end
         self.progress.times.setdefault(matches.topic, {})[matches.partition] = reached
+        self.progress.has_backlog = True  # a crash can end the round before all partitions have committed
 
     def _count_replayed(self, matches: Matches) -> int:
         last = self._last_replayed.get(partition := (matches.topic, matches.partition), -1)
@@ -214,6 +223,7 @@ class LogReplay:
         yield from self._release(watermark)
         yield from state.advance(marker.clock)
         self.progress.offsets |= marker.offsets
+        self.progress.watermark = watermark if marker.unread else state.clock
         self.progress.has_backlog = bool(marker.unread)
         self.rounds += 1
 

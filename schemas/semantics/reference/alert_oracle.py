@@ -84,11 +84,13 @@ class AlertOracle:
     """Subscriptions with policies, and what they remember.
 
     ``now`` is the time at which events are processed. It follows the clock, and a job's is ahead of that.
+    Events after ``complete_until`` may be missing.
     """
 
     def __init__(self, grace: int = DEFAULT_GRACE) -> None:
         self.clock: float = -math.inf
         self.now: float = -math.inf
+        self.complete_until = math.inf
         self._grace = grace
         self._subscribers: dict[str, _Subscriber] = {}
 
@@ -119,7 +121,7 @@ class AlertOracle:
         self._subscribers.pop(id_, None)
 
     def note_gap(self, id_: str, time: int) -> None:
-        """Let no silence, lapse or ``for`` count from before a time, as after an edit during a backlog."""
+        """Let no silence, lapse or ``for`` count from before a time, as for one added during a backlog."""
         own = self._subscribers[id_]
         own.complete_from = max(own.complete_from, time)
 
@@ -246,10 +248,12 @@ class AlertOracle:
             yield from self._lapse(own, key, entry)
         entry.is_lapsing = False
         alert = OracleAlert(subscription.id, "firing", key, points, origin)
+        has_seen_enough = max(time, self.clock) >= own.complete_from + policy.for_
+        lasted_until = min(time, self.complete_until) if has_seen_enough else -math.inf
         if policy.silence:
             yield from self._break_silence(own, entry, alert, given)
         elif (
-            is_due(policy, entry, values, time, own.complete_from)
+            is_due(policy, entry, values, time, lasted_until)
             and not cools_down(policy, entry, time)
             and self._admit(own, time)
         ):
@@ -306,7 +310,7 @@ class AlertOracle:
             entry.expires = max(entry.expires, entry.deadline + own.policy.longest + RETENTION)
 
     def _has_lapsed(self, own: _Subscriber, entry: KeyState, time: KeyTime) -> bool:
-        return entry.is_lapsing and self._earliest_arrival(entry, time) >= own.lapse(entry)
+        return entry.is_lapsing and min(self._earliest_arrival(entry, time), self.complete_until) >= own.lapse(entry)
 
     def _lapse(self, own: _Subscriber, key: Key, entry: KeyState) -> list[OracleAlert]:
         own.unrelated += 1
@@ -340,7 +344,7 @@ class AlertOracle:
         if entry.is_silent and deadline <= self.clock:
             own.late, own.late_before = own.late + 1, int(self.clock)
             return
-        if entry.pending_silence is not None and earliest >= own.deadline(entry):
+        if entry.pending_silence is not None and min(earliest, self.complete_until) >= own.deadline(entry):
             entry.is_silent = True
             own.recipients[match.key, "silent"] = entry.version or own.subscription
             yield entry.pending_silence

@@ -82,8 +82,11 @@ def read_values(policy: AlertPolicy, event: Event) -> tuple[Value, ...] | None:
     return event.attributes.get(operand, ()) if operand else ()
 
 
-def is_due(policy: AlertPolicy, entry: KeyState, values: tuple[Value, ...], time: int, complete_from: float) -> bool:
-    """Add a match to a key's state, and return whether it notifies, apart from a cooldown and a cap."""
+def is_due(policy: AlertPolicy, entry: KeyState, values: tuple[Value, ...], time: int, lasted_until: float) -> bool:
+    """Add a match to a key's state, and return whether it notifies, apart from a cooldown and a cap.
+
+    ``lasted_until`` is the time up to which ``for`` may count.
+    """
     if policy.count:
         counted = value_set(values) if policy.distinct else {object()}
         window = entry.window | {value: max(time, entry.window.get(value, time)) for value in counted}
@@ -98,7 +101,7 @@ def is_due(policy: AlertPolicy, entry: KeyState, values: tuple[Value, ...], time
             entry.run_start, entry.run_has_notified = time, False
         if entry.run_has_notified:
             return bool(policy.repeat) and entry.notified is not None and time >= entry.notified + policy.repeat
-        return not policy.for_ or time - max(entry.run_start, complete_from) >= policy.for_
+        return not policy.for_ or lasted_until - entry.run_start >= policy.for_
     return not policy.changed or _has_changed(policy.least_change, entry, values)
 
 

@@ -1,10 +1,13 @@
 """An edit loses no match that waits for the watermark, and changes no alert of another policy."""
 
+from unittest import mock
+
 import pytest
 
 from tests.support.alert_workload import MINUTE
 from tests.support.stream.local_log import LocalLog
-from tocsin.stream.records.alert_log import CHANGES_KEY
+from tocsin.stream.records.alert_log import CHANGES_KEY, MARKER_KEY
+from tocsin.stream.records.record_times import WINDOW
 
 RUN = {"filter": "x = 1", "alert": {"per": "k", "on_change": True, "resolved": True}}
 QUIET = {"filter": "x = 1", "alert": {"per": "k", "silence": "90s"}}
@@ -153,6 +156,44 @@ def test_a_silence_that_outlasts_the_split_part_is_reported(tmp_path):
     assert log.alerts == []
     log.batch(clock=9 * MINUTE, now=60 * MINUTE)
     assert log.statuses() == [("s", "silent", 1)]
+
+
+@pytest.mark.parametrize(("kind", "wanted"), [("silence", ["silent"]), ("lapse", ["firing", "resolved", "firing"])])
+def test_a_version_that_ends_reports_what_every_partition_has_shown(kind, wanted, tmp_path):
+    log = LocalLog(tmp_path)
+    log.subscribe({"s": ABSENCES[kind][0]})
+    for minute, event in ((0, {"x": 1}), (1, {}), (61, {"x": 1})):
+        log.publish(0, {"k": "a"} | event, minute * MINUTE)
+    for _ in range(WINDOW + 1):
+        log.publish(1, {}, 60 * MINUTE)
+    log.batch([3, WINDOW])
+    log.subscribe({"s": None}, now=90 * MINUTE)
+    assert [status for _, status, _ in log.statuses()] == wanted
+
+
+def test_a_round_that_a_crash_has_ended_is_a_backlog(tmp_path):
+    log = LocalLog(tmp_path)
+    log.subscribe({"s": QUIET})
+    log.batch()
+    publish_both_parts(log, "silence")
+    write = log.write
+    with mock.patch.object(log, "write", lambda key, struct: key == MARKER_KEY or write(key, struct)):
+        log.batch([3, 0])
+    log.subscribe({"s": None}, now=60 * MINUTE)
+    assert log.alerts == []
+
+
+@pytest.mark.parametrize("is_set_back", [False, True], ids=["slow key", "clock set back"])
+def test_a_gap_holds_no_later_run_back(is_set_back, tmp_path):
+    log = in_backlog(tmp_path, {"other": LIMIT}, *[{}] * 200)
+    log.subscribe({"s": ABSENCES["for"][0]}, now=300 * MINUTE)
+    log.batch(clock=300 * MINUTE)
+    if is_set_back:
+        log.restart(now=10 * MINUTE)
+    for minute in range(10, 13):
+        log.publish(0, {"x": 1, "k": "a"}, minute * MINUTE)
+    log.batch()
+    assert log.statuses() == [("s", "firing", 202)]
 
 
 def test_an_edit_in_the_log_of_release_0_4_0_still_discards_them(tmp_path):
