@@ -1,13 +1,7 @@
-"""Avro encoding of notifications, with ``notification.avsc`` and ``event_notification.avsc``.
-
-An Avro record is the concatenation of its fields. As with JSON, an event's reference is therefore encoded once and
-copied into each of its notifications.
-"""
+"""Encodes fields of ``notification.avsc`` and ``event_notification.avsc``, and converts such records to JSON."""
 
 from __future__ import annotations
 
-import struct
-from collections.abc import Iterable
 from contextlib import suppress
 from functools import cache, lru_cache
 from typing import Literal
@@ -19,7 +13,6 @@ from tocsin.schemas.codecs.notification_codec import NO_TIMESTAMP, event_ref
 from tocsin.schemas.codecs.registry.framing import PREFIX_BYTES, has_prefix
 from tocsin.schemas.errors import ValidationError
 from tocsin.schemas.records import AlertDetails
-from tocsin.schemas.values import SCORE_SCALE
 
 Emit = Literal["match", "event"]
 
@@ -31,46 +24,9 @@ ALERT_HEADER = "tocsin.alert"
 NULL, PRESENT, END = b"\0", b"\2", b"\0"
 """The branches of a union with null, and the end of an array or map."""
 
-_double = struct.Struct("<d").pack
 _decode_details = msgspec.json.Decoder(AlertDetails).decode
 _decode_fields = msgspec.json.Decoder(dict[str, msgspec.Raw]).decode
 _decode_labels = msgspec.json.Decoder(dict[str, str]).decode
-
-
-class AvroNotificationEncoder:
-    """Encodes notifications like `tocsin.schemas.codecs.notification_codec`, each after the given registry prefix."""
-
-    def __init__(self, prefix: bytes = b"") -> None:
-        self._prefix = prefix
-
-    def reference(self, topic: str, partition: int, offset: int, key: bytes | None, timestamp_ms: int) -> msgspec.Raw:
-        """Encode the reference to an event's record."""
-        time = NULL if timestamp_ms == NO_TIMESTAMP else PRESENT + _long(timestamp_ms)
-        return msgspec.Raw(encode_bytes(topic.encode()) + _long(partition) + _long(offset) + _optional(key) + time)
-
-    def match(
-        self, subscription: bytes, points: int, rank: int, event: msgspec.Raw, labels: bytes, body: msgspec.Raw | None
-    ) -> bytes:
-        """Return the record value of one match."""
-        score = _double(points / SCORE_SCALE)
-        return b"".join(
-            (
-                self._prefix,
-                encode_bytes(subscription),
-                score,
-                _long(rank),
-                event,
-                encode_labels(labels),
-                _optional(body),
-            )
-        )
-
-    def event(self, event: msgspec.Raw, matches: Iterable[tuple[bytes, int, bytes]], body: msgspec.Raw | None) -> bytes:
-        """Return the record value of all matches of one event."""
-        items = [
-            encode_bytes(id_) + _double(points / SCORE_SCALE) + encode_labels(labels) for id_, points, labels in matches
-        ]
-        return b"".join((self._prefix, event, _block(items), _optional(body)))
 
 
 def _decode_alert(header: bytes) -> AlertDetails:
@@ -124,10 +80,6 @@ def _long(number: int) -> bytes:
 def encode_bytes(raw: bytes) -> bytes:
     """Encode bytes or a string: the length, then the content."""
     return _long(len(raw)) + raw
-
-
-def _optional(raw: bytes | msgspec.Raw | None) -> bytes:
-    return NULL if raw is None else PRESENT + encode_bytes(bytes(raw))
 
 
 def _block(items: list[bytes]) -> bytes:

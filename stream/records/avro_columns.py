@@ -1,4 +1,4 @@
-"""Avro notifications as columns, with the bytes of `tocsin.schemas.codecs.avro_notification`."""
+"""Avro notifications as columns. An Avro record is the concatenation of its fields."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""JSON notifications as columns, with the bytes of `tocsin.schemas.codecs.notification_codec`."""
+"""JSON notifications as columns. Equal input gives equal bytes."""
 
 from __future__ import annotations
 

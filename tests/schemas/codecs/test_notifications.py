@@ -10,12 +10,10 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from tests.support import strategies
+from tests.support.schemas.notification_encoders import encode_event_notification, encode_event_ref, encode_notification
 from tocsin.schemas.codecs.notification_codec import (
     decode_event_notification,
     decode_notification,
-    encode_event_notification,
-    encode_event_ref,
-    encode_notification,
     event_ref,
 )
 from tocsin.schemas.records import EventMatch, EventNotification, EventRef, Notification

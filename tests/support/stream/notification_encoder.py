@@ -8,11 +8,14 @@ from typing import NamedTuple
 
 import msgspec
 
-from tocsin.schemas.codecs.avro_notification import AvroNotificationEncoder, Emit
-from tocsin.schemas.codecs.notification_codec import (
+from tests.support.schemas.notification_encoders import (
+    AvroNotificationEncoder,
     encode_event_notification,
     encode_event_ref,
     encode_notification,
+)
+from tocsin.schemas.codecs.avro_notification import Emit
+from tocsin.schemas.codecs.notification_codec import (
     event_ref,
 )
 from tocsin.stream.records.encoding import Encoding, schema_prefix

@@ -8,8 +8,8 @@ import signal
 import subprocess
 from typing import Any
 
+from tests.support.schemas.notification_encoders import AvroNotificationEncoder
 from tests.support.stream.command_line import PATIENCE, CommandLine
-from tocsin.schemas.codecs.avro_notification import AvroNotificationEncoder
 
 
 def notification(subscription: str, score: float, offset: int) -> dict[str, Any]:

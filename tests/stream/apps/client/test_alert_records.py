@@ -8,11 +8,12 @@ import msgspec
 import pytest
 from rich.console import Console
 
+from tests.support.schemas.notification_encoders import AvroNotificationEncoder
 from tests.support.stream.own_topics import settings_of_its_own
 from tests.support.stream.served import served
 from tocsin import Client
 from tocsin.schemas.alerts import AlertPolicy
-from tocsin.schemas.codecs.avro_notification import ALERT_HEADER, AvroNotificationEncoder, notification_as_json
+from tocsin.schemas.codecs.avro_notification import ALERT_HEADER, notification_as_json
 from tocsin.schemas.records import AlertDetails
 from tocsin.stream.apps.cli.client.listen import _describe_alert, _matches, _table
 from tocsin.stream.apps.client.reading.streams import format_alert
