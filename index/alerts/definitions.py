@@ -74,6 +74,11 @@ def _shared_columns(policy: AlertPolicy) -> tuple[int, int, bool]:
 _compile_short, _compile_long = lru_cache(4096)(_compile), lru_cache(4)(_compile)
 
 
+def with_shared_policy(definition: Definition) -> Definition:
+    """Return a copy that shares its policy's bytes with the subscriptions that have the same policy."""
+    return msgspec.structs.replace(definition, policy=compile_policy(definition.policy).encoded)
+
+
 def keeps_state(old: Definition, new: Definition) -> bool:
     """Return whether an edit leaves the scope and the policy's identity as they are."""
     if old.scope != new.scope:

@@ -7,7 +7,6 @@ from contextlib import contextmanager
 from itertools import repeat
 from typing import Any, NamedTuple, Self, cast
 
-import msgspec
 import numpy as np
 import numpy.typing as npt
 
@@ -16,7 +15,14 @@ from tocsin.index.alerts import layout as at
 from tocsin.index.alerts.batch import AlertBatch
 from tocsin.index.alerts.builder import Group, batch_of
 from tocsin.index.alerts.compaction import ROOMY_SHARE, SPARE_WORDS, allocate, compact, used_bytes, with_places
-from tocsin.index.alerts.definitions import DEFINED_COLUMNS, Definition, compile_policy, defined_row, keeps_state
+from tocsin.index.alerts.definitions import (
+    DEFINED_COLUMNS,
+    Definition,
+    compile_policy,
+    defined_row,
+    keeps_state,
+    with_shared_policy,
+)
 from tocsin.index.alerts.edits import (
     affects_entries,
     expected_keys,
@@ -38,6 +44,9 @@ from tocsin.schemas.alerts import DEFAULT_MEMORY_BYTES
 from tocsin.schemas.semantics.reference.alert_oracle import DEFAULT_GRACE
 
 _STATISTICS = [at.KEYS, at.ALERTS, at.SUPPRESSED, at.EVICTED, at.LATE, at.UNRELATED, at.IGNORED]
+
+Versions = Mapping[int, tuple[Definition | None, Definition]]
+"""The old version of each slot, if it keeps the state, and the new one."""
 
 
 class Totals(NamedTuple):
@@ -63,14 +72,12 @@ class AlertState:
     ----------
     waiting_from
         The earliest place in the log of the events that have yet to be passed to `process`, if any precede an edit.
-    read_until
-        The latest time that any partition has been read to while others are behind it, or else ``NEVER``.
     last_evicted
         The ids of the subscriptions that lost keys in the latest eviction, from the most keys down.
     """
 
     def __init__(self, memory_bytes: int = DEFAULT_MEMORY_BYTES, grace: int = DEFAULT_GRACE) -> None:
-        self.waiting_from, self.read_until = at.NOWHERE, at.NEVER
+        self.waiting_from = at.NOWHERE
         self.last_evicted: list[bytes] = []
         self._recipients = Recipients()
         self._names = NameTable()
@@ -169,12 +176,14 @@ class AlertState:
         removed: Iterable[bytes] = (),
         since: int = 0,
         keeps_recipients: bool = True,
+        read_until: int = at.NEVER,
     ) -> None:
         """Remove some subscriptions, and add or replace others, which have distinct ids.
 
         One keeps its state unless its scope or its policy's identity changes. One that is new or resumed ignores the
         events that were logged before ``since``. Its deadlines start with the next call of `start_deadlines`. Without
         ``keeps_recipients``, the alerts of earlier matches get the new topic and labels, as up to release 0.5.0.
+        ``read_until`` is the latest time that any partition has been read to, if others are behind it.
         """
         for id_ in removed:
             self._remove(id_)
@@ -188,7 +197,7 @@ class AlertState:
         if keeps_recipients:
             self._keep_recipients(versions, since)
         if versions:
-            self._define(versions, since)
+            self._define(versions, since, read_until)
         if len(self._removed) > max(1_000, len(self._slots), self.keys // 8):
             self._compact()
 
@@ -296,13 +305,13 @@ class AlertState:
         """
         state = cls()
         state._tables, definitions, state._free, state._removed, state._recipients = decode_state(arrays)
-        state._definitions = [definition and _with_shared_policy(definition) for definition in definitions]
+        state._definitions = [definition and with_shared_policy(definition) for definition in definitions]
         state._slots = {found.id: slot for slot, found in enumerate(definitions) if found is not None}
         state._has_unstarted = True
         state._store_names(state._slots.values())
         return state
 
-    def _keep_recipients(self, versions: Mapping[int, tuple[Definition | None, Definition]], since: int) -> None:
+    def _keep_recipients(self, versions: Versions, since: int) -> None:
         """Remember the old versions that waiting events, runs or silences may need."""
         for slot, (old, new) in versions.items():
             if old is not None and changes_recipient(old, new):
@@ -322,20 +331,20 @@ class AlertState:
             self._tables = self._tables._replace(places=np.zeros(0, np.int64))
         self._edits_until_review = max(100, sum(map(len, self._recipients.values())))
 
-    def _define(self, versions: Mapping[int, tuple[Definition | None, Definition]], since: int) -> None:
-        """Store the new version of each slot, given its old one if it keeps the state."""
+    def _define(self, versions: Versions, since: int, read_until: int) -> None:
+        """Store the new version of each slot."""
         rules, edits = self._tables.rules, {}
         rules[np.ix_(list(versions), DEFINED_COLUMNS)] = [defined_row(new) for _, new in versions.values()]
         if added := {slot: new.id for slot, (old, new) in versions.items() if old is None}:
             rules[list(added), at.ID_HASH] = id_hashes(ByteRows.of(list(added.values()))).view(np.int64)
-            rules[list(added), at.SINCE], rules[list(added), at.COMPLETE_FROM] = since, self.read_until
+            rules[list(added), at.SINCE], rules[list(added), at.COMPLETE_FROM] = since, read_until
         for slot, (old, new) in versions.items():
-            self._definitions[slot], options = _with_shared_policy(new), compile_policy(new.policy).options
+            self._definitions[slot], options = with_shared_policy(new), compile_policy(new.policy).options
             is_resumed = old is not None and old.paused and not new.paused
             if new.paused or is_resumed:
                 rules[slot, at.SINCE] = at.NOWHERE if new.paused else since
             if is_resumed:
-                rules[slot, at.COMPLETE_FROM] = max(rules[slot, at.COMPLETE_FROM], self.read_until)
+                rules[slot, at.COMPLETE_FROM] = max(rules[slot, at.COMPLETE_FROM], read_until)
             if options.expect or (is_resumed and options.silence):
                 rules[slot, at.IS_STARTING], self._has_unstarted = at.AT_NEXT_TIME, True
                 rules[slot, at.IS_RESUMING] |= is_resumed
@@ -399,7 +408,3 @@ class AlertState:
             larger = np.zeros(needed + blob_words, np.int64)
             larger[: counters[at.WORDS]] = arena[: counters[at.WORDS]]
             self._tables = self._tables._replace(arena=larger, arena_bytes=larger.view(np.uint8))
-
-
-def _with_shared_policy(definition: Definition) -> Definition:
-    return msgspec.structs.replace(definition, policy=compile_policy(definition.policy).encoded)

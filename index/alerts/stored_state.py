@@ -34,7 +34,7 @@ class StoredState(NamedTuple):
 
 
 def encode_state(state: StoredState) -> dict[str, npt.NDArray[Any]]:
-    """Return a state as flat arrays, which share memory with its tables."""
+    """Return a state as flat arrays, which may share memory with its tables."""
     tables, keys = state.tables, state.tables.counters[at.ENTRIES]
     slots, rules = (state.definitions, state.free, state.removed), tables.rules[: len(state.definitions)]
     arrays: dict[str, npt.NDArray[Any]] = {
