@@ -12,7 +12,7 @@ backlogs, while no generator or consumer runs.
 
 A shared machine's speed can halve within minutes, so Kafka Streams and the first job take turns in each round.
 
-Command: ``python -m benchmarks.backlog [--workload flights many few] [--contenders driver auto 0.5.0 streams]``
+Command: ``python -m benchmarks.backlog [--workload flights many few] [--contenders auto driver 0.5.0 streams]``
 """
 
 from __future__ import annotations
@@ -41,7 +41,7 @@ from benchmarks.support.timing import processor
 from benchmarks.workloads.change_events import PATTERNS
 from tocsin.stream.apps.demo.workload import Workload
 
-MODES = ("driver", "tasks", "auto")
+MODES = ("auto", "driver", "tasks")
 FLIGHTS = "flights"
 
 PATTERN_SETTINGS = ("topics.partitions=4", "job.metrics_interval_seconds=5")
@@ -181,7 +181,7 @@ def format_comparison(name: str, rows: Sequence[Row]) -> str:
     names = {STREAMS: "Kafka Streams"} | {mode: f"Tocsin, `{mode}`" for mode in MODES}
     lines = [
         [
-            names.get(row.contender, f"Tocsin {row.contender}, `driver`"),
+            names.get(row.contender, f"Tocsin {row.contender}"),
             *cells,
             format_rounded(row.cold_p50) if row.cold_p50 else "–",
             *map(format_median, (row.pause_milliseconds, row.idle_percent)),

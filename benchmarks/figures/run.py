@@ -204,8 +204,7 @@ def _measure_comparison(figures: Figures, console: Console) -> Iterator[str]:
             seconds = max(8 * scale, 1)
             # A trial keeps all subscriptions. With fewer, a burst of "few" can have no match to time.
             sizes = Effort(100_000, round(events * scale), seconds, PEER_ROUNDS, _warm_up(scale))
-            contenders = [STREAMS, "driver"] if name in WIDE else [STREAMS, "driver", "auto"]
-            figures.beside_peer[name] = list(backlog.measure_patterns(name, contenders, sizes, console))
+            figures.beside_peer[name] = list(backlog.measure_patterns(name, [STREAMS, "auto"], sizes, console))
             yield f"the job beside its peer, on the workload {name!r}"
 
 

@@ -69,8 +69,9 @@ UPDATED = {"nested pattern": "nested patterns", "keywords": "keyword queries"}
 
 JOBS = {
     "empty pipeline": (EMPTY, 0),
-    "top 1": ("driver", 1),
-    "top 10": ("driver", 10),
+    "top 1": ("auto", 1),
+    "top 10": ("auto", 10),
+    "top 10, driver": ("driver", 10),
     "top 10, tasks": ("tasks", 10),
 }
 
@@ -90,7 +91,7 @@ def format_sections(figures: Figures) -> dict[str, str]:
         "loading": _loading(figures),
         "updates": _updates(figures),
         "one-subscriber": _one_subscriber(figures.library[ONE_SUBSCRIBER]),
-        "job": backlog.format_table([figures.jobs[name] for name in JOBS]),
+        "job": backlog.format_table(list(figures.jobs.values())),
         "job-peer": "\n".join(starmap(backlog.format_comparison, figures.beside_peer.items())),
         "under-updates": _under_updates(figures.under_updates),
         "initial-load": _initial_load(figures),
@@ -232,10 +233,10 @@ def _headline_library(figures: Figures) -> str:
 
 def _headline_job(figures: Figures) -> str:
     """Compare the job in its default commit mode with Kafka Streams."""
-    names = {"driver": "Tocsin", STREAMS: "Kafka Streams"}
+    names = {"auto": "Tocsin", STREAMS: "Kafka Streams"}
     lines = [
         [
-            backlog.describe_events(workload, row.matches) if contender == "driver" else "",
+            backlog.describe_events(workload, row.matches) if contender == "auto" else "",
             name,
             *map(format_median, (row.events_per_second, row.p50)),
             *map(format_rounded, (row.start_seconds, row.megabytes)),

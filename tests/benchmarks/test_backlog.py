@@ -44,7 +44,7 @@ def test_the_peer_is_paired_with_the_first_job(contenders, groups):
 
 
 def test_by_default_the_peer_is_paired_with_the_default_job():
-    assert group_contenders(_parse_options([]).contenders)[0] == ["streams", "driver"]
+    assert group_contenders(_parse_options([]).contenders)[0] == ["streams", "auto"]
 
 
 @pytest.mark.parametrize(
