@@ -46,7 +46,7 @@ class ChangeWriter:
             return self._unapplied[id_][1]
         return self._stage.log.state.get(id_) if self._has_listing() else None
 
-    def write(self, segments: Sequence[PolicySegment]) -> list[Definition]:
+    def write(self, segments: Sequence[PolicySegment], read_until: int) -> list[Definition]:
         """Commit what the log lacks of a version with these segments. Return the new and edited subscriptions."""
         applied = self._stage.last_change if self._has_listing() else 0
         self._unapplied = {id_: change for id_, change in self._unapplied.items() if change[0] > applied}
@@ -69,6 +69,7 @@ class ChangeWriter:
                 judges_waiting=True,
                 keeps_recipients=True,
                 rules=CURRENT_RULES,
+                read_until=read_until,
             )
             value = msgspec.msgpack.encode(changes)
             pending.append((Kind.ALERT_LOG, CHANGES_KEY, value))

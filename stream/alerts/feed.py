@@ -12,13 +12,13 @@ from __future__ import annotations
 
 import threading
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 
 import msgspec
 import pyarrow as pa
 
-from tocsin.index.alerts.layout import CURRENT_RULES
+from tocsin.index.alerts.layout import CURRENT_RULES, NEVER
 from tocsin.index.segments.storage.directory import IndexDirectory
 from tocsin.index.updates.writer import IndexWriter
 from tocsin.schemas.errors import TocsinError
@@ -87,6 +87,7 @@ class AlertFeed:
         self._may_have_backlog = True
         self._marked_at: float | None = None
         self._last_batch_time: int | None = None
+        self._read_until = NEVER
 
     @property
     def delays(self) -> Delays:
@@ -174,7 +175,15 @@ class AlertFeed:
             return
         if entries and self._running is None:
             self._start_first_use()
-        self._policies.record(version, entries)
+        self._policies.record(version, entries, self._read_until)
+
+    def note_times(self, timestamp_counts: Sequence[tuple[int, int]], is_full: bool) -> None:
+        """Remember the latest time that a backlog has been read to without policies, because the log lacks it."""
+        if not is_full:
+            self._read_until = NEVER
+        elif timestamp_counts and not self._policies.entries:
+            latest_millis, _ = max(timestamp_counts)
+            self._read_until = max(self._read_until, min(1000 * latest_millis, time.time_ns() // 1000))
 
     def time_batch(self, start: Offsets, end: Offsets) -> BatchTime:
         """Return the time of the round's micro-batch. It follows that of the previous one, and the clock."""

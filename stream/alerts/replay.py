@@ -143,12 +143,11 @@ class LogReplay:
                 removed, self._listed = sorted(set(self.state.ids()) - self._listed), None
         self.state.set_rules(changes.rules)
         self.state.waiting_from = self.waiting.first_logged
-        watermark, read_until = self._find_gap() if changes.rules >= LAG_RULES else _NO_GAP
-        self.state.read_until = min(read_until, now)
+        watermark, read_until = self._find_gap(changes.read_until) if changes.rules >= LAG_RULES else _NO_GAP
         if changes.judges_waiting and self.waiting.size:
             versions = dict.fromkeys(removed) | {new.id: new for new in changes.changed}
             yield from self._judge_waiting(offset, versions, watermark)
-        self.state.update(changes.changed, removed, offset, changes.keeps_recipients)
+        self.state.update(changes.changed, removed, offset, changes.keeps_recipients, min(read_until, now))
         if changes.completes and self._skipped_at is not None:
             yield from self._release(-NEVER)  # they precede the gap, and can set deadlines too
             self.state.restart_deadlines(self._skipped_at)
@@ -156,12 +155,14 @@ class LogReplay:
         self.state.start_deadlines(now)
         self.last_change = changes.number
 
-    def _find_gap(self) -> tuple[int, int]:
-        """Return the times between which only some partitions have been read."""
+    def _find_gap(self, unlogged: int) -> tuple[int, int]:
+        """Return the times between which only some partitions have been read, given the latest that is not logged."""
         progress = self.progress
-        if not progress.has_backlog or sum(map(len, progress.offsets.values())) < 2:
+        if sum(map(len, progress.offsets.values())) < 2:
             return _NO_GAP
-        return progress.watermark, max((timeline.latest for timeline in progress.timelines.values()), default=NEVER)
+        if not progress.has_backlog:
+            return -NEVER, unlogged
+        return progress.watermark, max([unlogged, *(timeline.latest for timeline in progress.timelines.values())])
 
     def _judge_waiting(
         self, offset: int, versions: dict[bytes, Definition | None], watermark: int

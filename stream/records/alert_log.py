@@ -28,7 +28,7 @@ from typing import NamedTuple, TypeVar
 import msgspec
 
 from tocsin.index.alerts.definitions import Definition
-from tocsin.index.alerts.layout import CURRENT_RULES, FIRST_RULES, LAG_RULES
+from tocsin.index.alerts.layout import CURRENT_RULES, FIRST_RULES, LAG_RULES, NEVER
 from tocsin.schemas.errors import TocsinError
 from tocsin.stream.base.common.offsets import Offsets
 from tocsin.stream.records.record_times import RecordTimes
@@ -81,6 +81,8 @@ class ChangeList(msgspec.Struct, frozen=True, array_like=True, forbid_unknown_fi
         Whether the alerts of earlier matches keep their topic and labels. Up to release 0.5.0, they did not.
     rules
         The version under which the old versions judge. Up to release 0.9.0 it was not logged, and all judged alike.
+    read_until
+        The latest time that the present backlog was read to while there was no policy, and so no `Matches`.
     """
 
     number: int
@@ -91,6 +93,7 @@ class ChangeList(msgspec.Struct, frozen=True, array_like=True, forbid_unknown_fi
     judges_waiting: bool = False
     keeps_recipients: bool = False
     rules: int = LAG_RULES - 1
+    read_until: int = NEVER
 
 
 class Matches(msgspec.Struct, frozen=True, array_like=True, forbid_unknown_fields=True):

@@ -212,10 +212,11 @@ def timestamp_counts(milliseconds: npt.NDArray[np.int64]) -> list[tuple[int, int
     """Return a histogram of timestamps as at most `MAX_TIMESTAMPS` (timestamp, count) pairs.
 
     Many distinct timestamps occur only in a lagging job, where merging neighbours barely changes the measured latency.
+    The latest one is kept, because alerts need it.
     """
     found, counts = np.unique(milliseconds, return_counts=True)
     if len(found) > MAX_TIMESTAMPS:
-        starts = np.linspace(0, len(found), MAX_TIMESTAMPS, endpoint=False).astype(np.int64)
+        starts = np.linspace(0, len(found) - 1, MAX_TIMESTAMPS).astype(np.int64)
         found, counts = found[starts], np.add.reduceat(counts, starts)
     return list(zip(found.tolist(), counts.tolist(), strict=True))
 

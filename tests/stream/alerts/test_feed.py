@@ -5,6 +5,7 @@ import time
 from types import SimpleNamespace
 from unittest.mock import patch
 
+import pytest
 from confluent_kafka import Producer
 
 from tests.e2e.harness import quiet
@@ -33,6 +34,22 @@ def test_a_job_does_nothing_for_policies_until_it_has_one(job_with):
     job.publish(0, {"x": 1})
     job.run.batch()
     assert [n["event"]["offset"] for n in job.alerts() if "alert" in n] == [2]
+
+
+@pytest.mark.parametrize("waits_a_batch", [False, True])
+def test_a_first_policy_in_a_backlog_reports_no_silence_in_what_it_has_not_seen(job_with, waits_a_batch):
+    job, quiet_key = job_with(), {"filter": "x = 1", "alert": {"per": "k", "silence": "5m"}}
+    for minute in range(0, 30, 2):
+        job.publish(0, {"x": 1, "k": "a"}, minute)
+    for minute in (0, 1, 27, 29, 31, 45):
+        job.publish(1, {"x": 1, "k": "a"}, minute)
+    job.start().batch({0: 15, 1: 0})
+    if waits_a_batch:
+        job.subscribe({"other": COOLDOWN | {"filter": "x = 2"}})
+        job.run.batch({0: 15, 1: 1})
+    job.subscribe({"quiet": quiet_key})
+    job.run.batch()
+    assert [(n["alert"]["status"], n["event"]["offset"]) for n in job.alerts()] == [("silent", 4)]
 
 
 def test_a_replayed_batch_with_an_older_version_does_not_hide_the_first_policy(job_with):

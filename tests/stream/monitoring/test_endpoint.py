@@ -286,6 +286,7 @@ def test_timestamp_histogram_counts_every_event(milliseconds: list[int]) -> None
     assert len(found) <= MAX_TIMESTAMPS
     assert sum(count for _, count in found) == len(milliseconds)
     assert {moment for moment, _ in found} <= set(milliseconds)
+    assert max(found)[0] == max(milliseconds)
     if len(set(milliseconds)) <= MAX_TIMESTAMPS:
         assert dict(found) == Counter(milliseconds)
 
