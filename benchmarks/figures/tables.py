@@ -10,7 +10,7 @@ from statistics import median
 from benchmarks.alerts.costs import format_present_costs
 from benchmarks.alerts.run import format_rounds, format_states
 from benchmarks.backlog import run as backlog
-from benchmarks.backlog.trial import EMPTY, STREAMS
+from benchmarks.backlog.trial import EMPTY
 from benchmarks.churn.peers import PEERS
 from benchmarks.figures.results import PARTS, Figures
 from benchmarks.support.samples import (
@@ -232,19 +232,16 @@ def _headline_library(figures: Figures) -> str:
 
 
 def _headline_job(figures: Figures) -> str:
-    """Compare the job in its default commit mode with Kafka Streams."""
-    names = {"auto": "Tocsin", STREAMS: "Kafka Streams"}
+    """Compare Kafka Streams with the job that took turns with it."""
     lines = [
         [
-            backlog.describe_events(workload, row.matches) if contender == "auto" else "",
+            backlog.describe_events(workload, row.matches) if row is job else "",
             name,
             *map(format_median, (row.events_per_second, row.p50)),
             *map(format_rounded, (row.start_seconds, row.megabytes)),
         ]
-        for workload, rows in figures.beside_peer.items()
-        for contender, name in names.items()
-        for row in rows
-        if row.contender == contender
+        for workload, (peer, job, *_) in figures.beside_peer.items()
+        for name, row in (("Tocsin", job), ("Kafka Streams", peer))
     ]
     header = ["Events", "System", "Backlog, events/s", "Median latency, ms", "Start, s", "Memory, MB"]
     return format_figures(header, lines, labels=2)
