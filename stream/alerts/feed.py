@@ -36,7 +36,7 @@ from tocsin.stream.commit.guarded_thread import GuardedThread
 from tocsin.stream.commit.output import TransactionalOutput
 from tocsin.stream.kafka import clients
 from tocsin.stream.kafka.topic_identity import TopicIdentity
-from tocsin.stream.records.alert_log import MARKER_KEY, START_KEY, Marker, Start
+from tocsin.stream.records.alert_log import MARKER_KEY, MAX_AHEAD, START_KEY, Marker, Start
 from tocsin.stream.records.batch_time import BatchTime
 from tocsin.stream.tasks import rows
 from tocsin.stream.tasks.rows import Kind
@@ -181,9 +181,10 @@ class AlertFeed:
         """Remember the latest time that a backlog has been read to without policies, because the log lacks it."""
         if not is_full:
             self._read_until = NEVER
-        elif timestamp_counts and not self._policies.entries:
-            latest_millis, _ = max(timestamp_counts)
-            self._read_until = max(self._read_until, min(1000 * latest_millis, time.time_ns() // 1000))
+        elif not self._policies.entries:
+            latest_usable = time.time_ns() // 1000 + MAX_AHEAD
+            times = (1000 * millis for millis, _ in timestamp_counts if 1000 * millis <= latest_usable)
+            self._read_until = max([self._read_until, *times])
 
     def time_batch(self, start: Offsets, end: Offsets) -> BatchTime:
         """Return the time of the round's micro-batch. It follows that of the previous one, and the clock."""

@@ -41,12 +41,13 @@ def test_a_first_policy_in_a_backlog_reports_no_silence_in_what_it_has_not_seen(
     job, quiet_key = job_with(), {"filter": "x = 1", "alert": {"per": "k", "silence": "5m"}}
     for minute in range(0, 30, 2):
         job.publish(0, {"x": 1, "k": "a"}, minute)
+    job.publish(0, {"x": 0}, minute=10**6)  # a wrong clock must not hide the true silence
     for minute in (0, 1, 27, 29, 31, 45):
         job.publish(1, {"x": 1, "k": "a"}, minute)
-    job.start().batch({0: 15, 1: 0})
+    job.start().batch({0: 16, 1: 0})
     if waits_a_batch:
         job.subscribe({"other": COOLDOWN | {"filter": "x = 2"}})
-        job.run.batch({0: 15, 1: 1})
+        job.run.batch({0: 16, 1: 1})
     job.subscribe({"quiet": quiet_key})
     job.run.batch()
     assert [(n["alert"]["status"], n["event"]["offset"]) for n in job.alerts()] == [("silent", 4)]
