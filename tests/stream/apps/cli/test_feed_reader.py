@@ -228,6 +228,11 @@ def test_a_feed_that_is_not_in_its_declared_encoding_needs_the_option(read):
     assert (event["title"], warnings) == ("“Café”", "")
 
 
+def test_the_option_does_not_garble_a_feed_that_has_become_utf8(read):
+    (event,), warnings = read(titled("Müller", "utf-8"), "cp1252")
+    assert (event["title"], "is UTF-8" in warnings) == ("Müller", True)
+
+
 def test_one_stray_byte_is_replaced_with_a_warning_and_a_written_replacement_character_is_kept(read):
     (event,), warnings = read(titled("\ufffd\ufffd\na#", "utf-8").encode().replace(b"#", b"\xe9"))
     assert event["title"] == "\ufffd\ufffd a\ufffd"

@@ -33,7 +33,7 @@ _WIDE: Final = ("utf-16", "utf-32")
 _MAX_STRAY_SHARE: Final = 0.01
 """The share of the characters beyond ASCII that may be invalid, in addition to one."""
 
-_REMEDY: Final = "name its encoding, such as --encoding cp1252, or convert it to UTF-8"
+_REMEDY: Final = "correct those bytes or, if the whole feed has another encoding, name it, such as --encoding cp1252"
 
 
 def decode_feed(data: bytes, stated: str | None, warnings: dict[str, str]) -> str:
@@ -63,9 +63,9 @@ def _choose_codec(data: bytes, stated: str | None, warnings: dict[str, str]) -> 
     codec = _find_codec(label or "utf-8")
     found = json.detect_encoding(data)
     is_marked = found != "utf-8"
-    if not is_marked and (stated or not _contradicts(data, codec)):
+    if not is_marked and not _contradicts(data, codec):
         if codec is None:
-            raise TocsinError(f"the feed's encoding {label!r} is unknown; {_REMEDY}")
+            raise TocsinError(f"the feed's encoding {label!r} is unknown; name another, such as --encoding cp1252")
         return codec
     family = "-".join(found.split("-")[:2])
     if label and not (codec or "").startswith(family):
@@ -74,7 +74,7 @@ def _choose_codec(data: bytes, stated: str | None, warnings: dict[str, str]) -> 
 
 
 def _contradicts(data: bytes, codec: str | None) -> bool:
-    """Return whether a feed is UTF-8 whatever it declares. Text in another encoding is hardly ever valid UTF-8."""
+    """Return whether a feed is UTF-8 whatever its label. Text in another encoding is hardly ever valid UTF-8."""
     if codec is not None and codec.startswith(_WIDE):
         return True  # it would have zero bytes
     return is_utf8(data) and (codec is None or not data.isascii())
