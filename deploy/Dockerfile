@@ -1,8 +1,8 @@
 # The job and the command line in one image: docker build -f deploy/Dockerfile -t tocsin:0.10.0 .
-FROM python:3.11.13-slim-bookworm AS dependencies
+FROM python:3.15-slim-trixie AS dependencies
 
 RUN apt-get update \
-    && apt-get install --yes --no-install-recommends openjdk-17-jre-headless tini \
+    && apt-get install --yes --no-install-recommends openjdk-25-jre-headless tini \
     && rm -rf /var/lib/apt/lists/*
 
 # The dependencies have their own layer, which a change of the source does not rebuild.

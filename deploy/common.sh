@@ -6,12 +6,11 @@ may_install() { [ "${AUTO_INSTALL:-1}" = 1 ]; }
 is_on_path() { command -v "$1" >/dev/null 2>&1; }
 
 # Installs a Debian package: as root at once, in a terminal after a question, and otherwise not at all.
-# Usage: apt_install PACKAGE [ALTERNATIVE]
+# Usage: apt_install PACKAGE
 apt_install() {
     may_install && is_on_path apt-get || return 1
-    install="apt-get install --yes --no-install-recommends"
     # The update fails if any one repository is broken, which need not be the package's.
-    commands="apt-get update; $install $1${2:+ || $install $2}"
+    commands="apt-get update; apt-get install --yes --no-install-recommends $1"
     if [ "$(id -u)" -eq 0 ]; then
         log_info "running: $commands"
         as_root=env

@@ -10,11 +10,11 @@ folder=$1
 extra=${2:-}
 constraints=${CONSTRAINTS:-requirements.lock}
 own_mark=$folder/.made-by-tocsin
-new_enough='import sys; sys.exit(sys.version_info < (3, 11))'
+new_enough='import sys; sys.exit(sys.version_info < (3, 15))'
 
 # Run each candidate, because a name on PATH may be a shim with no interpreter behind it.
 find_python() {
-    if [ -n "${PYTHON:-}" ]; then set -- "$PYTHON"; else set -- python3.13 python3.12 python3.11 python3.14 python3 python; fi
+    if [ -n "${PYTHON:-}" ]; then set -- "$PYTHON"; else set -- python3.15 python3 python; fi
     for candidate; do
         if "$candidate" -c "$new_enough" >/dev/null 2>&1; then
             command -v "$candidate"
@@ -23,7 +23,7 @@ find_python() {
     done
     found="none was found on PATH"
     [ -z "${PYTHON:-}" ] || found="PYTHON=$PYTHON does not qualify"
-    fail "Python 3.11 or newer is required and $found; install one (Debian and Ubuntu: apt-get install python3 python3-venv; macOS: brew install python@3.13) or select one: make PYTHON=/path/to/python3"
+    fail "Python 3.15 or newer is required and $found; install one (uv python install 3.15; macOS: brew install python@3.15; conda: conda install -c conda-forge python=3.15) or select one: make PYTHON=/path/to/python3"
 }
 
 # Debian and Ubuntu ship ensurepip separately for each of their interpreters.
@@ -39,7 +39,7 @@ find_old_files() { [ ! -d "$folder" ] || find "$folder/" -mindepth 1 -maxdepth 1
 
 make_folder() {
     [ -e "$own_mark" ] || [ -z "$(find_old_files)" ] ||
-        fail "$folder has no working Python 3.11 or newer, and this script did not create it; rename or delete it, and try again"
+        fail "$folder has no working Python 3.15 or newer, and this script did not create it; rename or delete it, and try again"
     python=$(find_python)
     log_info "creating $folder with $("$python" --version 2>&1) ($python)"
     "$python" -c 'import ensurepip' 2>/dev/null || install_venv_module || true

@@ -5,8 +5,8 @@
 set -eu
 . "$(dirname "$0")/common.sh"
 
-oldest=17
-remedy="install Java $oldest or newer (Debian and Ubuntu: apt-get install openjdk-17-jre-headless; macOS: brew install openjdk@17; conda: conda install -c conda-forge openjdk=17) or point JAVA_HOME at it"
+oldest=25
+remedy="install Java $oldest or newer (Debian and Ubuntu: apt-get install openjdk-25-jre-headless; macOS: brew install openjdk@25; conda: conda install -c conda-forge openjdk=25) or point JAVA_HOME at it"
 jdk=${1:-.venv}/jdk
 case $jdk in /*) ;; *) jdk=$PWD/$jdk ;; esac
 
@@ -16,7 +16,7 @@ find_fault() {
     if [ -z "$version" ]; then
         echo "$1 -version did not print a version"
     elif [ "$version" -lt "$oldest" ]; then
-        echo "$1 is Java $version, but Kafka and Spark need $oldest"
+        echo "$1 is Java $version, but Tocsin needs $oldest"
     fi
 }
 
@@ -58,5 +58,5 @@ elif may_install && find_conda; then
 elif [ -n "${JAVA_HOME:-}" ] || is_on_path java; then
     fail "$fault; $remedy" # beside another Java, apt-get would change the machine's default
 else
-    apt_install openjdk-17-jre-headless openjdk-21-jre-headless && is_usable java || fail "$fault; $remedy"
+    apt_install openjdk-25-jre-headless && is_usable java || fail "$fault; $remedy"
 fi

@@ -366,10 +366,10 @@ class GeoBox(_Node, frozen=True, tag="geo_box"):
     weight: float | None = None
 
 
-RecordLeaf: TypeAlias = Element | AtLeast | ExplicitNull | IsObject | Compare | Distinct | Near | GeoDistance | GeoBox
+RecordLeaf = Element | AtLeast | ExplicitNull | IsObject | Compare | Distinct | Near | GeoDistance | GeoBox
 """The leaves that do not reduce to tests of the single values of one attribute."""
 
-ValueLeaf: TypeAlias = (
+ValueLeaf = (
     In
     | NotIn
     | Range
@@ -391,5 +391,5 @@ ValueLeaf: TypeAlias = (
 )
 """The leaves that test the values of a single attribute."""
 
-Leaf: TypeAlias = ValueLeaf | RecordLeaf
-Expression: TypeAlias = And | Or | Not | Leaf
+Leaf = ValueLeaf | RecordLeaf
+Expression = And | Or | Not | Leaf

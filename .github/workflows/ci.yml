@@ -28,16 +28,14 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-python@v7
         with:
-          python-version: "3.11"
+          python-version-file: .python-version
       - uses: actions/setup-java@v6
         with:
           distribution: temurin
-          java-version: "17"
+          java-version: "25"
       - uses: mamba-org/setup-micromamba@v3 # .ci/run installs SeaweedFS with it
       - name: Run the checks and the tests
         run: bash .ci/run
-        env:
-          PYTHON: python3.11
       - name: Run a job against a broker in a container
         run: .venv/bin/pytest tests/e2e/test_alerts.py::test_a_run_a_silence_and_a_plain_subscription_share_a_job
         env:
@@ -58,14 +56,13 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-python@v7
         with:
-          python-version: "3.11"
-      - uses: mamba-org/setup-micromamba@v3 # installs the Python of each end
+          python-version-file: .python-version
       - uses: actions/setup-java@v6
         with:
           distribution: temurin
-          java-version: "17"
+          java-version: "25"
       - name: Run the tests with the lowest and the newest versions
-        run: make version-ranges PYTHON=python3.11
+        run: make version-ranges
 
   wheel:
     runs-on: ubuntu-24.04
@@ -76,9 +73,9 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-python@v7
         with:
-          python-version: "3.11"
+          python-version-file: .python-version
       - name: Build the wheel with compiled kernels
-        run: make wheel PYTHON=python3.11
+        run: make wheel
       - uses: actions/upload-artifact@v7
         with:
           name: wheel

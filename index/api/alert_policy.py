@@ -2,14 +2,7 @@
 
 from collections.abc import Mapping, Sequence
 from decimal import Decimal
-from importlib.util import find_spec
-from typing import TYPE_CHECKING, Any
-
-# On Python 3.11, Pydantic accepts only the backport, which it installs.
-if TYPE_CHECKING or find_spec("typing_extensions") is None:
-    from typing import TypedDict
-else:
-    from typing_extensions import TypedDict
+from typing import Any, TypedDict
 
 AlertPolicy = TypedDict(
     "AlertPolicy",

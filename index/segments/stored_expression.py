@@ -7,8 +7,6 @@ text as opaque bytes, and a non-recursive parser reads it.
 
 from __future__ import annotations
 
-from typing import TypeAlias
-
 from tocsin.schemas.codecs.json_deep import decode_deep
 from tocsin.schemas.codecs.wire_expression import encode_expression, expression_of
 from tocsin.schemas.expression import And, Expression, Not, Or
@@ -19,7 +17,7 @@ MAX_TREE_DEPTH = 200
 MAX_SHALLOW_BYTES = 12 * MAX_TREE_DEPTH
 """An encoding of at most this many bytes cannot be too deep, because each level takes at least 12 bytes."""
 
-StoredExpression: TypeAlias = Expression | bytes
+StoredExpression = Expression | bytes
 """The expression field of a stored subscription: the tree, or its JSON text."""
 
 

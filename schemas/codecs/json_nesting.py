@@ -1,6 +1,6 @@
 """Measures the nesting of a JSON text, so that no result depends on where a recursive decoder gives up.
 
-That point is near 1,000 levels in Python 3.11. In 3.14 it is tens of thousands, and depends on the size of the stack.
+That point depends on the size of the stack.
 """
 
 from __future__ import annotations

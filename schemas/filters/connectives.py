@@ -28,7 +28,6 @@ def _parenthesised(depth: int) -> str:
     return rf"""\((?>[^()'"`]++|{_QUOTED}{inner})*+\)"""
 
 
-# Repeated groups are atomic, because the possessive repeat of a plain group is faulty before Python 3.11.5.
 _WORD = rf"(?!(?<!@)(?i:and|or){_END})[\w.]++"
 _SYMBOLS = r"""[^\s\w.()'"`]++"""
 _PIECE = rf"{_QUOTED}|{_parenthesised(_MAX_PARENTHESES)}|{_SYMBOLS}|{_WORD}"

@@ -7,9 +7,6 @@ from typing import Any
 import re2
 
 from tocsin.schemas.errors import ValidationError
-from tocsin.schemas.functions.pattern_exit import guard_exit
-
-guard_exit()
 
 _QUIET = re2.Options()
 _QUIET.log_errors = False

@@ -241,7 +241,7 @@ def end_queries(queries: RunningQueries, stop: StopRequest, when_finished: Calla
 
     Spark's ``stop`` waits for the batch handler without a timeout, and a deposed instance has no stop deadline yet.
     """
-    if stop.requested:  # it has a deadline already, and Python 3.12 starts no thread while a program exits
+    if stop.requested:  # it has a deadline already, and Python starts no thread while a program exits
         queries.stop_queries(when_finished)
         return
     error = TocsinError("a micro-batch has not ended since another instance took over; restart this one")

@@ -24,7 +24,7 @@ import numpy.typing as npt
 import pyarrow as pa
 from confluent_kafka import KafkaError, KafkaException, Producer, cimpl
 
-CHECKED_VERSIONS = ("2.13.0", "2.13.2", "2.14.0", "2.14.2", "2.15.0", "2.15.1", "2.16.0", "2.16.1", "2.16.2")
+CHECKED_VERSIONS = ("2.16.2",)
 """The versions of confluent-kafka whose source has been checked."""
 
 ANY_PARTITION = -1
@@ -129,6 +129,6 @@ def _load_library() -> ctypes.CDLL | None:
         library.rd_kafka_topic_destroy.restype = None
         library.rd_kafka_produce_batch.argtypes = [pointer, integer, integer, pointer, integer]
         library.rd_kafka_last_error.argtypes = []
-    except (OSError, AttributeError):
+    except OSError, AttributeError:
         return None
     return library

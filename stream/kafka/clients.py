@@ -25,7 +25,6 @@ from tocsin.stream.base.common.offsets import Offsets
 from tocsin.stream.base.config.secrets import resolve_table
 from tocsin.stream.base.config.settings import Settings
 from tocsin.stream.kafka import client_config
-from tocsin.stream.kafka.cleanup_calls import call_without_context
 from tocsin.stream.kafka.errors import ConnectionErrors, as_acl_error, configuration_error, unreachable_error
 from tocsin.stream.kafka.finalization import AdminClient
 from tocsin.stream.kafka.logins import is_login_error
@@ -187,7 +186,7 @@ class BrokerMetadata:
             try:
                 return question(self._admin)
             except KafkaException:
-                call_without_context(self._admin.poll, 0)  # reports a failed login
+                self._admin.poll(0)  # reports a failed login
                 raise
 
         return request_or_raise(self._settings, attempt, self._rights.get(about, "Describe"), about)
@@ -267,7 +266,7 @@ def list_offsets(
     except KafkaException as error:
         if error.args[0].code() in TRANSIENT_ERRORS:
             for topic in {place.topic for place in request}:  # or the retry uses the cached leader and epoch
-                call_without_context(admin.list_topics, topic, request_seconds())
+                admin.list_topics(topic, request_seconds())
         raise
 
 

@@ -10,7 +10,7 @@ import threading
 import time
 from dataclasses import dataclass
 
-from confluent_kafka import KafkaError, KafkaException
+from confluent_kafka import KafkaError
 
 from tocsin.stream.base.config.job_log import get_logger
 from tocsin.stream.base.config.secrets import redact
@@ -102,10 +102,7 @@ class LoginReporter:
 
     def __call__(self, error: KafkaError) -> None:
         """Record a failed login, and let the next client fetch another token."""
-        try:
-            _check_error_flag()  # the constructor of a consumer that got no token calls this while it fails
-        except KafkaException as pending:  # on Python 3.11, confluent-kafka would pass on only its argument
-            raise KafkaException(*pending.args) from None
+        _check_error_flag()  # the constructor of a consumer that got no token calls this while it fails
         login = _logins.setdefault(self.key, Login())
         is_retiring = self.generation < login.generation and time.monotonic() < login.renewed_at + RETIREMENT_SECONDS
         if is_login_error(error) and not is_retiring:

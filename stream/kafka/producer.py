@@ -1,4 +1,4 @@
-"""The producer of confluent-kafka, with corrections to its handling of errors, and the wait for a full queue."""
+"""The producer of confluent-kafka, with a correction to its handling of errors, and the wait for a full queue."""
 
 from __future__ import annotations
 
@@ -9,7 +9,6 @@ from typing import Any
 
 import confluent_kafka
 
-from tocsin.stream.kafka.cleanup_calls import call_without_context
 from tocsin.stream.kafka.finalization import SafeFinalizer
 
 STEP_SECONDS = 0.15
@@ -32,14 +31,6 @@ class Producer(confluent_kafka.Producer, SafeFinalizer):
             left: int = super().flush(min(STEP_SECONDS, max(0.0, end - time.monotonic())))
             if not left or time.monotonic() >= end:
                 return left
-
-    def begin_transaction(self) -> None:
-        """Begin a transaction. An exception handler may call this."""
-        call_without_context(super().begin_transaction)
-
-    def abort_transaction(self, timeout: float = -1) -> None:
-        """Abort the open transaction. An exception handler may call this."""
-        call_without_context(super().abort_transaction, timeout)
 
 
 def enqueue(producer: confluent_kafka.Producer, wait: Callable[[float], object], *record: Any, **options: Any) -> None:

@@ -9,7 +9,7 @@ from __future__ import annotations
 import signal
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import AbstractContextManager, contextmanager
-from functools import cache, partial
+from functools import partial
 from pathlib import Path
 from types import SimpleNamespace
 from typing import IO, TYPE_CHECKING, Any
@@ -18,12 +18,11 @@ import pyarrow as pa
 
 from tocsin.schemas.errors import first_line
 from tocsin.stream.base.config.job_log import get_logger
-from tocsin.stream.base.jvm.spark_versions import installed_version
 
 if TYPE_CHECKING:
     from py4j.java_gateway import JavaGateway
     from pyspark import SparkConf, SparkContext
-    from pyspark.sql import Column, DataFrame, SparkSession
+    from pyspark.sql import DataFrame, SparkSession
     from pyspark.sql.streaming.query import StreamingQuery
 
 LOG = get_logger("tocsin.spark")
@@ -37,67 +36,24 @@ INTERRUPTION = "py4j.protocol.Py4JJavaError: An error occurred while calling sto
 Spark searches for it recursively, so the long traceback of a real interruption can overflow the JVM's default stack.
 """
 
-PERIODIC_GC = "spark.cleaner.periodicGC.interval"
-
 Batches = Iterator[pa.RecordBatch]
 
+_CHECKPOINT_MANAGER = "org.apache.spark.sql.execution.streaming.checkpointing.FileSystemBasedCheckpointFileManager"
 _MAP_ARGUMENT = "tocsin.pass"
 
 
-# Differences between the versions
-
-
 def find_checkpoint_manager() -> str | None:
-    """Return the running JVM's class that writes checkpoint files through Hadoop's ``FileSystem``, if it has one.
-
-    Spark 4.1 has moved it, and so has a platform that reports an earlier version.
-    """
-    for package in ("streaming.checkpointing", "streaming"):
-        if find_class(name := f"org.apache.spark.sql.execution.{package}.FileSystemBasedCheckpointFileManager"):
-            return name
-    _report_loss("FileSystemBasedCheckpointFileManager", "Spark's own choice writes the checkpoints, more slowly")
+    """Return the running JVM's class that writes checkpoint files through Hadoop's ``FileSystem``, if it has one."""
+    if find_class(_CHECKPOINT_MANAGER):
+        return _CHECKPOINT_MANAGER
+    _report_loss(_CHECKPOINT_MANAGER, "Spark's own choice writes the checkpoints, more slowly")
     return None
-
-
-def shuffle_cleanup(has_shuffles: bool) -> dict[str, str]:
-    """Return the settings that delete the shuffle files of finished micro-batches.
-
-    Spark 4.0 deletes them only after a garbage collection in the driver, which it forces every 30 minutes by default.
-    """
-    if installed_version() >= (4, 1):
-        return {"spark.sql.classic.shuffleDependency.fileCleanup.enabled": "true"}
-    return {PERIODIC_GC: "1min"} if has_shuffles else {}
 
 
 def is_timestamp_overflow(message: str) -> bool:
     """Return whether an error's text means that the Kafka source cannot represent a timestamp."""
     # Earlier connectors let Java's own error pass.
     return OVERFLOW in message or ("long overflow" in message and "KafkaRecordToRowConverter" in message)
-
-
-def repartition_by_id(frame: DataFrame, partitions: int, target: str | Column) -> DataFrame:
-    """Shuffle each row to the partition whose number is in ``target``."""
-    if installed_version() >= (4, 1):
-        return frame.repartitionById(partitions, target)
-    return _repartition_by_hash(frame, partitions, target)
-
-
-def _repartition_by_hash(frame: DataFrame, partitions: int, target: str | Column) -> DataFrame:
-    from pyspark.sql import functions as sf
-
-    keys = sf.expr(f"array({', '.join(f'{key}L' for key in _hash_keys(partitions))})")
-    return frame.repartition(partitions, keys[sf.pmod(target, sf.lit(partitions))])
-
-
-@cache
-def _hash_keys(partitions: int) -> list[int]:
-    """Return for each partition a number that Spark's hash partitioning sends there."""
-    from pyspark.sql import SparkSession
-
-    # So many numbers miss a partition with a probability of e^-40.
-    numbers = SparkSession.active().range(0, 40 * partitions, 1, 1)
-    keys = dict(map(tuple, numbers.selectExpr(f"pmod(hash(id), {partitions})", "id").collect()))
-    return [keys[partition] for partition in range(partitions)]
 
 
 def is_connect(spark: SparkSession) -> bool:

@@ -4,15 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from tocsin.stream.spark.shims import (
-    PERIODIC_GC,
-    connect_gateway,
-    declared_field,
-    execution_of,
-    optional_hook,
-    scala_context,
-    shuffle_cleanup,
-)
+from tocsin.stream.spark.shims import connect_gateway, declared_field, execution_of, optional_hook, scala_context
 
 if TYPE_CHECKING:
     from pyspark.sql import SparkSession
@@ -27,6 +19,9 @@ FETCH_CACHE = {
 No task continues at the end of a piece, so a long backlog would fill the heap with them.
 """
 
+SHUFFLE_CLEANUP = "spark.sql.classic.shuffleDependency.fileCleanup.enabled"
+"""Deletes the shuffle files of finished micro-batches."""
+
 _NO_SPLITS = "a backlog uses only one core for each partition"
 _CALCULATOR = "org.apache.spark.sql.kafka010.KafkaOffsetRangeCalculator$"
 
@@ -37,10 +32,7 @@ def is_cleaned_up(spark: SparkSession, has_shuffles: bool) -> bool:
         seconds = scala_context(spark).getConf().getTimeAsSeconds
         if not all(0 < seconds(name, "0") <= 10 for name in FETCH_CACHE):
             return False
-        needed = shuffle_cleanup(True) if has_shuffles else {}
-        if PERIODIC_GC in needed:
-            return bool(0 < seconds(PERIODIC_GC, "0") <= 60)
-        return all(spark.conf.get(name, None) == value for name, value in needed.items())
+        return not has_shuffles or spark.conf.get(SHUFFLE_CLEANUP, None) == "true"
     return False
 
 

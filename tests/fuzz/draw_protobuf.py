@@ -7,7 +7,6 @@ from google.protobuf.descriptor_pb2 import EDITION_2023, FeatureSet, FileDescrip
 
 from tests.fuzz.draw_avro import avro_long, draw_digits, draw_float, draw_integer, draw_text, varint
 from tocsin.schemas.codecs.protobuf.event_decoder import _message_classes
-from tocsin.schemas.codecs.protobuf.messages import is_repeated
 
 IMPORTS = (
     *(f"google/protobuf/{name}.proto" for name in ("timestamp", "duration", "wrappers", "struct", "any", "empty")),
@@ -102,8 +101,8 @@ class ProtobufFile:
             if rng.random() < 0.3 or (field.containing_oneof and has_choice and rng.random() < 0.99):
                 continue
             has_choice |= field.containing_oneof is not None
-            values = [self._value(field, depth) for _ in range(rng.randrange(4) if is_repeated(field) else 1)]
-            if is_repeated(field) and rng.random() < 0.5 and all(wire_type in (0, 1, 5) for wire_type, _ in values):
+            values = [self._value(field, depth) for _ in range(rng.randrange(4) if field.is_repeated else 1)]
+            if field.is_repeated and rng.random() < 0.5 and all(wire_type in (0, 1, 5) for wire_type, _ in values):
                 values = [(2, b"".join(data for _, data in values))] if values else []
             parts.append(b"".join(tagged(field.number, *value) for value in values))
         if rng.random() < 0.1:  # an unknown field, or else an extension

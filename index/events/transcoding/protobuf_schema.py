@@ -16,7 +16,7 @@ from fastavro.read import LOGICAL_READERS
 from tocsin.index.events.decoding.avro_program import UNSET_TYPE, AvroProgram, Converter, compile_schema
 from tocsin.index.events.transcoding import protobuf_wire as wire
 from tocsin.index.events.transcoding.protobuf_wire import ProtobufProgram
-from tocsin.schemas.codecs.protobuf.messages import ATTRIBUTE_FORMS, EXACT_FORMS, HOLDERS, NULL_VALUE, is_repeated
+from tocsin.schemas.codecs.protobuf.messages import ATTRIBUTE_FORMS, EXACT_FORMS, HOLDERS, NULL_VALUE
 from tocsin.schemas.codecs.scalars import VARIABLE_DECIMAL
 
 _TIME_FIELDS: Final = [("seconds", wire.INT64), ("nanos", wire.INT32)]
@@ -151,7 +151,7 @@ def _choose_form(type_: Any) -> int:
 
 
 def _choose_label(field: Any) -> int:
-    if is_repeated(field):
+    if field.is_repeated:
         return wire.MAPPED if _is_entry(field.message_type) else wire.REPEATED
     if field.type == wire.MESSAGE and _is_union(field.message_type):
         return wire.OPTIONAL_UNION
@@ -173,7 +173,7 @@ def _is_supported(field: Any) -> bool:
         is_single = len(message.fields) == 1 and not message.fields[0].has_presence
         return _is_union(message) or (is_single and message.fields[0].enum_type is None and not _is_entry(message))
     if _is_entry(message):
-        return is_repeated(field) and _is_plain_entry(message)
+        return field.is_repeated and _is_plain_entry(message)
     return True
 
 

@@ -104,7 +104,6 @@ class BackgroundMerge:
         self._engine = engine
         self._thread: threading.Thread | None = None
         self._has_begun = False
-        # Not Thread.join: before Python 3.13, interrupting it makes a running thread count as stopped.
         self._ended = threading.Event()
 
     def poll(self) -> bool:

@@ -24,7 +24,6 @@ from tocsin.schemas.codecs.scalars import (
 )
 from tocsin.schemas.errors import ValidationError
 
-_HAS_IS_REPEATED = hasattr(FieldDescriptor, "is_repeated")
 _NANOS = 10**9
 _WRAPPERS = ("Double", "Float", "Int64", "UInt64", "Int32", "UInt32", "Bool", "String", "Bytes")
 HOLDERS = frozenset(
@@ -69,7 +68,7 @@ def _default_fields(descriptor: Any, sent: tuple[str, ...]) -> dict[str, Any]:
     for field in descriptor.fields:
         if field.name in sent:
             fields[field.name] = None
-        elif is_repeated(field):
+        elif field.is_repeated:
             fields[field.name] = _field_value(field, (), ATTRIBUTE_FORMS)
         elif not field.has_presence:
             fields[field.name] = _single_value(field, field.default_value, ATTRIBUTE_FORMS)
@@ -77,7 +76,7 @@ def _default_fields(descriptor: Any, sent: tuple[str, ...]) -> dict[str, Any]:
 
 
 def _field_value(field: Any, value: Any, forms: _Forms) -> Any:
-    if not is_repeated(field):
+    if not field.is_repeated:
         return _single_value(field, value, forms)
     if is_map(field):
         of_values = field.message_type.fields_by_name["value"]
@@ -90,14 +89,9 @@ def _field_value(field: Any, value: Any, forms: _Forms) -> Any:
     return [_single_value(field, element, forms) for element in value]
 
 
-def is_repeated(field: Any) -> bool:
-    """Protobuf 5 has only ``label``, and protobuf 7 only ``is_repeated``."""
-    return bool(field.is_repeated if _HAS_IS_REPEATED else field.label == FieldDescriptor.LABEL_REPEATED)
-
-
 def is_map(field: Any) -> bool:
     """Return whether a field is a map, which a descriptor has as a repeated message."""
-    return field.message_type is not None and is_repeated(field) and field.message_type.GetOptions().map_entry
+    return field.message_type is not None and field.is_repeated and field.message_type.GetOptions().map_entry
 
 
 def has_attribute(message: Any, name: str) -> bool:

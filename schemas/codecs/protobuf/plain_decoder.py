@@ -10,7 +10,7 @@ from google.protobuf.message import DecodeError
 from google.protobuf.unknown_fields import UnknownFieldSet
 
 from tocsin.schemas.codecs.protobuf.event_decoder import MessageDecoder, read_integer
-from tocsin.schemas.codecs.protobuf.messages import is_map, is_repeated
+from tocsin.schemas.codecs.protobuf.messages import is_map
 from tocsin.schemas.codecs.registry.framing import has_prefix, looks_like_json
 from tocsin.schemas.errors import ValidationError
 
@@ -80,7 +80,7 @@ def _find_mistyped(message: Any) -> Any:
             return field
     for field, value in type(message).ListFields(message):
         if _value_field(field).message_type is not None:
-            for inner in value.values() if is_map(field) else value if is_repeated(field) else (value,):
+            for inner in value.values() if is_map(field) else value if field.is_repeated else (value,):
                 if (found := _find_mistyped(inner)) is not None:
                     return found
     return None

@@ -17,7 +17,6 @@ from tocsin.index.api.column_types import SPARK_SHAPES
 from tocsin.index.api.narrowing import ALL_FIELDS, ReadFields
 from tocsin.index.events.event_block import NO_TIME
 from tocsin.schemas.errors import TocsinError
-from tocsin.stream.apps.dataframes.spark_compat import error_condition, without_trailing_zeros
 
 JSON_OPTIONS = {
     # By default Spark writes milliseconds, in the session's time zone.
@@ -28,9 +27,7 @@ JSON_OPTIONS = {
 }
 
 _PLAIN_KEYS = st.StringType, st.NumericType, st.BooleanType
-_INTERVALS = st.DayTimeIntervalType, st.YearMonthIntervalType
-_CALENDAR_INTERVAL = "interval"
-"""The type's name. Its class is missing before Spark 4.0."""
+_INTERVALS = st.DayTimeIntervalType, st.YearMonthIntervalType, st.CalendarIntervalType
 
 _DOUBLE_DIGITS = 15
 """A double holds every integer with this many digits."""
@@ -92,7 +89,7 @@ def _unambiguous_names() -> Iterator[None]:
     try:
         yield
     except AnalysisException as error:
-        if not error_condition(error).startswith("AMBIGUOUS_"):
+        if not (error.getCondition() or "").startswith("AMBIGUOUS_"):
             raise
         parameters = error.getMessageParameters() or {}
         name = parameters.get("name") or parameters.get("field") or "the same"
@@ -130,14 +127,14 @@ def _json_value(value: Column, kind: st.DataType, fields: ReadFields = ALL_FIELD
                 value = sf.transform_keys(value, lambda key, _: _json_text(_json_value(key, kind.keyType)))
             return sf.transform_values(value, lambda _, entry: _json_value(entry, kind.valueType))
         case st.DecimalType():
-            return without_trailing_zeros(value)
+            return value.cast("variant")  # written without trailing zeros
         case st.DayTimeIntervalType():
             return value.cast(st.DayTimeIntervalType()).cast("decimal(25, 6)")  # the unit is that of the last field
         case st.YearMonthIntervalType():
             return _calendar_interval(value, value.cast(st.YearMonthIntervalType()).cast("int"), sf.lit(0), sf.lit(0))
         case _ if kind.typeName() in SPARK_SHAPES:
             return sf.lit(None).cast("string")
-        case _ if kind.typeName() == _CALENDAR_INTERVAL:
+        case st.CalendarIntervalType():
             years, months, days, hours, minutes, seconds = (
                 sf.extract(sf.lit(part), value).cast("double") for part in ("Y", "MON", "D", "H", "M", "S")
             )
@@ -183,5 +180,5 @@ def _is_plain(kind: st.DataType) -> bool:
             return isinstance(kind.keyType, _PLAIN_KEYS) and _is_plain(kind.valueType)
         case st.DecimalType():
             return kind.scale == 0 or kind.precision - kind.scale <= _DOUBLE_DIGITS
-    is_recent = kind.typeName() in (_CALENDAR_INTERVAL, *SPARK_SHAPES)
-    return not is_recent and not isinstance(kind, (st.FloatType, st.DoubleType, st.BinaryType, *_INTERVALS))
+    is_shape = kind.typeName() in SPARK_SHAPES
+    return not is_shape and not isinstance(kind, (st.FloatType, st.DoubleType, st.BinaryType, *_INTERVALS))

@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 import warnings
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 
+import pyarrow as pa
 from pyspark.sql import Column, DataFrame
 from pyspark.sql import functions as sf
 
@@ -17,12 +18,11 @@ from tocsin.schemas.codecs.event_ranking import to_ranking
 from tocsin.schemas.errors import TocsinError
 from tocsin.schemas.functions.texts import analyser
 from tocsin.schemas.limits import DEFAULT_LIMITS, Limits
-from tocsin.stream.apps.dataframes import spark_compat
 from tocsin.stream.apps.dataframes.event_columns import event_json, event_schema, event_seed, event_text, event_time
 from tocsin.stream.apps.dataframes.index_source import IndexSource
 from tocsin.stream.apps.dataframes.row_matcher import ERROR, MATCHES, SPARK_RESULT, RowMatcher
 from tocsin.stream.apps.dataframes.subscription_rows import ErrorHandler, build_matcher
-from tocsin.stream.base.jvm.spark_versions import require_dataframe_version
+from tocsin.stream.base.jvm.spark_versions import installed_version, parse_version, require_dataframe_version
 from tocsin.stream.spark import shims
 from tocsin.stream.spark.environment import is_local
 from tocsin.stream.spark.worker_check import MATCHING_PACKAGES, format_versions
@@ -91,13 +91,13 @@ def match(
     >>> tocsin.spark.match(flights, rules).select("origin", "matches.subscription").collect()
     [Row(origin='JFK', subscription=['late']), Row(origin='LGA', subscription=[])]
     """
-    if not spark_compat.is_dataframe(events):
+    if not isinstance(events, DataFrame):
         raise TypeError(
             f"events must be a Spark DataFrame, not {type(events).__module__}.{type(events).__name__}; convert it with "
             "spark.createDataFrame, or pass a pandas or Arrow table to tocsin.Matcher.match_many"
         )
-    version = spark_compat.session_version(events.sparkSession)
-    require_dataframe_version(version)
+    # With Spark Connect, the client and the server can differ.
+    require_dataframe_version(min(installed_version(), parse_version(events.sparkSession.version)))
     for name in events.columns:
         if name.lower() in (MATCHES, ERROR):
             raise TocsinError(f"the events already have a column {name!r}, which the result needs; rename it")
@@ -107,7 +107,7 @@ def match(
     texts = None if json is None else event_text(events, json)
     schema, times = event_schema(events, columns), event_time(events, time)
     limit, ranking = to_top(top), to_ranking(group_by, group_limit, None)
-    if spark_compat.is_dataframe(subscriptions):
+    if isinstance(subscriptions, DataFrame):
         subscriptions = build_matcher(subscriptions, limits, on_error)
         if events.isStreaming:
             warnings.warn(
@@ -132,8 +132,12 @@ def match(
     is_here = not shims.is_connect(spark) and is_local(str(spark.sparkContext.master))
     versions = "" if is_here else format_versions(MATCHING_PACKAGES)
     matcher = RowMatcher(source.for_session(spark), limit, limits, analyser(), ranking, versions)
+
+    def tocsin_match(batches: Iterator[tuple[pa.Array, pa.Array, pa.Array]]) -> Iterator[pa.Array]:
+        return matcher.match_batches(batches)
+
     # A column function, unlike mapInArrow, keeps watermarks and leaves the other columns in the JVM. If it were
     # deterministic, the optimizer could copy it into a filter on its result and match every event twice.
-    function = spark_compat.struct_udf(version, matcher.match_batches, SPARK_RESULT).asNondeterministic()
+    function = sf.arrow_udf(tocsin_match, SPARK_RESULT).asNondeterministic()
     matched = events.select("*", function(texts, times, seeds).alias(_RESULT))
     return matched.select("*", f"{_RESULT}.*").drop(_RESULT)

@@ -14,7 +14,6 @@ from tocsin.index.api.subscription_records import LABEL_PREFIX
 from tocsin.schemas.errors import TocsinError, ValidationError, name_subscription
 from tocsin.schemas.limits import Limits
 from tocsin.stream.apps.dataframes.event_columns import JSON_OPTIONS, named_column, require_distinct
-from tocsin.stream.apps.dataframes.spark_compat import collect_rows
 
 ErrorHandler = Callable[[str, ValidationError], object]
 
@@ -76,12 +75,17 @@ def _check_columns(subscriptions: DataFrame) -> None:
         )
 
 
+def _collect(frame: DataFrame) -> Iterator[tuple[Any, ...]]:
+    for batch in frame.toArrow().to_batches():
+        yield from zip(*(column.to_pylist() for column in batch.columns), strict=True)
+
+
 def _rows(subscriptions: DataFrame) -> Iterator[dict[str, Any]]:
     """Yield each record. A null id is empty."""
     body = sf.struct(*(named_column(name) for name in subscriptions.columns if name != "id"))
     records = subscriptions.select(sf.col("id").cast("string"), sf.to_json(body, JSON_OPTIONS).cast("binary"))
     seen = set[str]()
-    for id_, text in collect_rows(records):
+    for id_, text in _collect(records):
         if id_ and id_ in seen:  # rows have no order, so none of them is the latest
             raise TocsinError(f"several subscriptions have the id {id_!r:.80}; keep one row for each id")
         seen.add(id_)

@@ -32,7 +32,7 @@ BROKER_ROOTS = (
     "org.apache.logging.log4j:log4j-slf4j-impl:2.24.3!",
 )
 CONNECTOR = "org.apache.spark:spark-sql-kafka-0-10_2.13"
-CONNECTOR_VERSIONS = ((4, 0, 0), (4, 0, 5), (4, 1, 1), (4, 1, 4), (4, 2, 0), (4, 2, 1), (4, 3, 0))
+CONNECTOR_VERSIONS = ((4, 2, 0), (4, 2, 1), (4, 3, 0))
 CONNECTOR_ROOTS = tuple(f"{CONNECTOR}:{format_version(version)}" for version in CONNECTOR_VERSIONS)
 
 DOWNLOADS_AT_ONCE = 4

@@ -13,8 +13,7 @@ from pathlib import Path
 from tocsin.schemas.errors import TocsinError
 from tocsin.stream.base.jvm.environment import OPTION_VARIABLES, java_environment
 
-MIN_VERSION = 17
-"""The minimum Java version of Kafka 4 and Spark 4."""
+MIN_VERSION = 25
 
 ANSWER_SECONDS = 60.0
 
@@ -22,8 +21,8 @@ FALLBACK = Path(sys.prefix, "jdk", "bin", "java")
 """The Java that a checkout's make targets install into the virtual environment, if the machine has no usable one."""
 
 REMEDY = (
-    f"install Java {MIN_VERSION} or newer (Debian, Ubuntu: apt-get install openjdk-17-jre-headless; macOS: brew "
-    f"install openjdk@17; conda: conda install -c conda-forge openjdk=17) or point JAVA_HOME at an installation"
+    f"install Java {MIN_VERSION} or newer (Debian, Ubuntu: apt-get install openjdk-25-jre-headless; macOS: brew "
+    f"install openjdk@25; conda: conda install -c conda-forge openjdk=25) or point JAVA_HOME at an installation"
 )
 
 
@@ -56,7 +55,7 @@ def _ask_home(java: Path) -> Path:
     answer = _describe(java)
     version = re.search(r'version "(?:1\.)?(\d+)', answer)
     if version is not None and int(version[1]) < MIN_VERSION:
-        raise TocsinError(f"{java} is Java {version[1]}, but Kafka and Spark need {MIN_VERSION}; {REMEDY}")
+        raise TocsinError(f"{java} is Java {version[1]}, but Tocsin needs {MIN_VERSION}; {REMEDY}")
     home = re.search(r"^ *java\.home = (.+)$", answer, re.MULTILINE)
     if version is None or home is None:
         # Java echoes the option variables, which can contain passwords.

@@ -12,9 +12,12 @@ from tocsin.schemas.errors import TocsinError
 Version = tuple[int, ...]
 """Major, minor and patch number."""
 
-JOB_VERSIONS = ((4, 0), (4, 1), (4, 2), (4, 3))
+JOB_VERSIONS = ((4, 2), (4, 3))
+"""4.2 is the first that runs on Java 25."""
+
 JOB_RANGE = "{}.{} to {}.{}".format(*JOB_VERSIONS[0], *JOB_VERSIONS[-1])
-OLDEST_FOR_DATAFRAMES = (3, 5)
+
+OLDEST_FOR_DATAFRAMES = JOB_VERSIONS[0]
 """`tocsin.spark.match` uses only public API, so it has no newest version."""
 
 
