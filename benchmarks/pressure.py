@@ -49,7 +49,7 @@ class PeakSampler(Watch):
                 if os.getsid(process.pid) != self._job.pid:
                     continue
                 memory = process.memory_info().rss
-            except (psutil.NoSuchProcess, ProcessLookupError):
+            except psutil.NoSuchProcess, ProcessLookupError:
                 continue
             if process.pid == self._job.pid:
                 python = memory

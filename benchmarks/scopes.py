@@ -18,7 +18,7 @@ from collections import defaultdict
 from collections.abc import Callable, Sequence
 from datetime import UTC, datetime
 from functools import partial
-from typing import Any, TypeVar
+from typing import Any
 
 import msgspec
 
@@ -30,8 +30,6 @@ SEED = 7
 TIME = datetime(2026, 1, 1, tzinfo=UTC)
 RUN = {"per": "host", "on_change": True, "resolved": True}
 SIDES = ("filter", "scope")
-
-Result = TypeVar("Result")
 
 
 def draw_filter(rng: random.Random) -> str:
@@ -65,7 +63,7 @@ def measure(filters: Sequence[tuple[str, str]], events: Sequence[bytes], has_run
     """Print each step's time on both sides. Raise `TocsinError` if their results differ."""
     seconds: dict[str, dict[str, list[float]]] = defaultdict(lambda: defaultdict(list))
 
-    def timed(step: str, side: str, call: Callable[[], Result]) -> Result:
+    def timed[Result](step: str, side: str, call: Callable[[], Result]) -> Result:
         gc.collect()
         began = time.process_time()
         result = call()

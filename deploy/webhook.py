@@ -42,7 +42,7 @@ def parse_retry_after(header: str) -> float:
     """Return the seconds of a ``Retry-After`` header, which is a number or a date. An invalid one gives 0."""
     try:
         seconds = mktime_tz(date) - time.time() if (date := parsedate_tz(header)) else int(header)
-    except (ValueError, OverflowError):
+    except ValueError, OverflowError:
         return 0.0
     return max(0.0, min(seconds, LONGEST_RETRY_AFTER_SECONDS))
 

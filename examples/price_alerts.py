@@ -75,7 +75,7 @@ async def fill_inbox(client: tocsin.AsyncClient, inbox: Inbox) -> None:
                 async for notification in stream:
                     await asyncio.to_thread(inbox.add, notification)
                     await stream.commit()
-        except (tocsin.TocsinError, sqlite3.Error):
+        except tocsin.TocsinError, sqlite3.Error:
             logging.exception("cannot fill the inbox; trying again")
         await asyncio.sleep(RETRY_SECONDS)
 

@@ -2,13 +2,8 @@
 
 from __future__ import annotations
 
-from typing import TypeVar
 
-Key = TypeVar("Key")
-Item = TypeVar("Item")
-
-
-class BoundedCache(dict[Key, Item]):
+class BoundedCache[Key, Item](dict[Key, Item]):
     """A dict that `put` clears when it is full. Threads may share it, and read it with ``get``."""
 
     def __init__(self, capacity: int) -> None:

@@ -8,7 +8,7 @@ kind of leaf.
 
 from __future__ import annotations
 
-from typing import ClassVar, Final, Literal, TypeAlias
+from typing import ClassVar, Final, Literal
 
 import msgspec
 
@@ -24,7 +24,7 @@ COUNT: Final = "count"
 SELF: Final = "@"
 """The attribute that holds an element that is not an object; see `Element`."""
 
-Relation: TypeAlias = Literal["eq", "lt", "le", "gt", "ge", "starts_with", "ends_with", "contains"]
+type Relation = Literal["eq", "lt", "le", "gt", "ge", "starts_with", "ends_with", "contains"]
 
 
 class Derive(msgspec.Struct, frozen=True, forbid_unknown_fields=True, omit_defaults=True):
@@ -43,7 +43,7 @@ class Derive(msgspec.Struct, frozen=True, forbid_unknown_fields=True, omit_defau
     other: Attribute | None = None
 
 
-Attribute: TypeAlias = str | Derive
+type Attribute = str | Derive
 """An attribute name or a derived attribute."""
 
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
-from typing import Any, Final, Literal, TypeAlias
+from typing import Any, Final, Literal
 
 import msgspec
 
@@ -16,7 +16,7 @@ Mode = Literal["all", "relaxed", "threshold"]
 
 AlertStatus = Literal["firing", "silent", "resolved"]
 
-Document: TypeAlias = Mapping[str, Any]
+type Document = Mapping[str, Any]
 """A record before flattening: values and None in nested dicts and lists."""
 
 

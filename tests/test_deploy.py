@@ -237,4 +237,4 @@ def test_an_old_java_is_reported_with_its_major_version(version: str, major: str
     command = ["sh", str(ROOT / "deploy" / "java.sh"), str(tmp_path / "venv")]
     result = subprocess.run(command, env=environment, capture_output=True, text=True, check=False)
     assert result.returncode == 1
-    assert f"{java} is Java {major}, but Kafka and Spark need 17" in result.stderr
+    assert f"{java} is Java {major}, but Tocsin needs 25" in result.stderr

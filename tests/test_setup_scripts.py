@@ -21,7 +21,7 @@ ROOT = Path(__file__).parents[1]
 TOOLS = ("cat", "cp", "dirname", "env", "find", "head", "ln", "mkdir", "rm", "rmdir", "sed", "sh", "touch")
 LINKS = ("src/tocsin/schemas", "src/tocsin/index", "src/tocsin/stream", "skinny/src", "skinny/LICENSE")
 INSTALL = "apt-get install --yes --no-install-recommends"
-NO_JAVA = "none was found; install Java 17 or newer"
+NO_JAVA = "none was found; install Java 25 or newer"
 
 
 class Machine:
@@ -35,7 +35,7 @@ class Machine:
         for tool in TOOLS:
             (self.bin / tool).symlink_to(shutil.which(tool))
         self.write(self.bin / "id", "echo 0")
-        self.java = self.write_java(folder / "java", "17.0.2")
+        self.java = self.write_java(folder / "java", "25.0.3")
         self.add("apt-get", f'case $* in *jre*) cp "{self.java}" "{self.bin}" ;; esac')
         self.add("sudo", '"$@"')
         shutil.copytree(ROOT / "deploy", self.tree / "deploy")
@@ -82,7 +82,7 @@ def machine(tmp_path):
 def test_a_usable_java_wins(machine, has_java_home):
     machine.allow_installing()
     machine.add_conda()
-    machine.write_java(machine.tree / "bin/java" if has_java_home else machine.bin / "java", "21.0.1")
+    machine.write_java(machine.tree / "bin/java" if has_java_home else machine.bin / "java", "26.0.1")
     machine.variables["JAVA_HOME"] = str(machine.tree) * has_java_home
     assert (machine.run("java.sh").returncode, machine.calls) == (0, [])
 
@@ -90,7 +90,7 @@ def test_a_usable_java_wins(machine, has_java_home):
 def test_a_wrong_java_home_installs_nothing_beside_a_usable_java(machine):
     machine.allow_installing()
     machine.add_conda()
-    machine.write_java(machine.bin / "java", "17.0.2")
+    machine.write_java(machine.bin / "java", "25.0.3")
     machine.variables["JAVA_HOME"] = "/none"
     assert "no bin/java in it; unset JAVA_HOME" in machine.run("java.sh").stderr
     assert machine.calls == []
@@ -103,14 +103,14 @@ def test_a_conda_client_installs_java_once_from_conda_forge(machine, client, has
     if has_old_java:
         machine.write_java(machine.bin / "java", "11.0.2")
     assert [machine.run("java.sh").returncode for _ in range(2)] == [0, 0]
-    options = "--override-channels --channel conda-forge openjdk=17"
+    options = "--override-channels --channel conda-forge openjdk=25"
     assert machine.calls == [f"{client} create --yes --quiet --prefix {machine.tree}/.venv/jdk {options}"]
 
 
 def test_a_failure_of_conda_leaves_nothing_and_does_not_lead_to_apt(machine):
     machine.allow_installing()
     machine.add("conda", 'mkdir -p "$5"; exit 1')
-    assert "conda could not install Java; install Java 17" in machine.run("java.sh").stderr
+    assert "conda could not install Java; install Java 25" in machine.run("java.sh").stderr
     assert len(machine.calls) == 1
     assert not (machine.tree / ".venv/jdk").exists()
 
@@ -125,19 +125,13 @@ def test_an_interrupted_conda_leaves_nothing(machine):
 def test_root_gets_java_from_apt_and_sees_the_command(machine):
     machine.allow_installing()
     done = machine.run("java.sh")
-    assert (done.returncode, machine.calls) == (0, ["apt-get update", f"{INSTALL} openjdk-17-jre-headless"])
+    assert (done.returncode, machine.calls) == (0, ["apt-get update", f"{INSTALL} openjdk-25-jre-headless"])
     assert all(call in done.stderr for call in machine.calls)
-
-
-def test_a_distribution_without_java_17_gets_21(machine):
-    machine.allow_installing()
-    machine.add("apt-get", f'case $* in *21*) cp "{machine.java}" "{machine.bin}" ;; *) exit 100 ;; esac')
-    assert machine.run("java.sh").returncode == 0
 
 
 @pytest.mark.parametrize(
     ("version", "java_home", "message"),
-    [("1.8.0_402", "", "is Java 8, but Kafka and Spark need 17"), (None, "/none", "there is no bin/java in it")],
+    [("1.8.0_402", "", "is Java 8, but Tocsin needs 25"), (None, "/none", "there is no bin/java in it")],
 )
 def test_apt_never_installs_beside_another_java(machine, version, java_home, message):
     machine.allow_installing()
@@ -184,14 +178,14 @@ def test_a_missing_venv_module_is_installed_and_the_jdk_is_kept(machine, may_ins
     if may_install:
         machine.allow_installing()
     machine.add("apt-get", f'touch "{machine.tree}/installed"')
-    system_python = "case $2 in *base_prefix*) echo python3.12-venv ;; *ensurepip) [ -f installed ] ;; "
+    system_python = "case $2 in *base_prefix*) echo python3.15-venv ;; *ensurepip) [ -f installed ] ;; "
     system_python += 'venv) [ -f installed ] && mkdir "$3/bin" && cp "$0" "$3/bin/python" ;; esac'
     machine.write(machine.bin / "python3", system_python)
-    jdk = machine.write_java(machine.tree / ".venv/jdk/bin/java", "17.0.2")
+    jdk = machine.write_java(machine.tree / ".venv/jdk/bin/java", "25.0.3")
     stale = machine.write(machine.tree / ".venv/bin/tocsin", "")
     (machine.tree / ".venv/.made-by-tocsin").touch()
     done = machine.run("environment.sh", ".venv")
-    assert machine.calls == ["apt-get update", f"{INSTALL} python3.12-venv"] * may_install
+    assert machine.calls == ["apt-get update", f"{INSTALL} python3.15-venv"] * may_install
     assert ("install its venv module" in done.stderr) is not may_install
     assert (done.returncode == 0, jdk.exists(), stale.exists()) == (may_install, True, False)
 

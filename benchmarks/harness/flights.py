@@ -10,7 +10,7 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import closing, contextmanager
 from dataclasses import dataclass
 from pathlib import Path
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 import psutil
 from rich.console import Console
@@ -32,8 +32,6 @@ GENERATED_PER_SECOND = 20_000
 
 REST_SECONDS = 1.0
 """After each turn, the last notifications arrive and the suspended contender sends its overdue heartbeats."""
-
-Contender = TypeVar("Contender")
 
 
 class Drain(NamedTuple):
@@ -122,7 +120,7 @@ class RunningJob:
         return {kind: sum(sum(one.cpu_times()[:2]) for one in found) for kind, found in kinds.items()}
 
 
-def take_turns(jobs: Mapping[Contender, RunningJob], rounds: int, step: Callable[[Contender], None]) -> None:
+def take_turns[Contender](jobs: Mapping[Contender, RunningJob], rounds: int, step: Callable[[Contender], None]) -> None:
     """Run a step for each contender in every round, while the jobs of the others are suspended."""
     for _ in range(rounds):
         for contender, own in jobs.items():

@@ -6,12 +6,9 @@ import argparse
 import math
 import sys
 from collections.abc import Callable, Collection, Sequence
-from typing import TypeVar
 
 from tocsin.schemas.errors import TocsinError
 from tocsin.stream.base.common.exit_codes import FAILURE, INTERRUPTED
-
-Number = TypeVar("Number", int, float)
 
 
 def parser(module: str, doc: str | None) -> argparse.ArgumentParser:
@@ -84,7 +81,7 @@ def _finite(text: str) -> float:
     return number
 
 
-def _require(number: Number, valid: bool, expected: str) -> Number:
+def _require[Number: (int, float)](number: Number, valid: bool, expected: str) -> Number:
     if not valid:
         raise argparse.ArgumentTypeError(f"{number} is too small; give {expected}")
     return number

@@ -16,7 +16,7 @@ def command_of(process: psutil.Process) -> str:
     """Return a process's command line, or "" if it has exited."""
     try:
         return " ".join(process.cmdline())
-    except (psutil.Error, ProcessLookupError):
+    except psutil.Error, ProcessLookupError:
         return ""
 
 

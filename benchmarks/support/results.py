@@ -6,14 +6,11 @@ import errno
 import os
 import tempfile
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 import msgspec
 
 from tocsin.schemas.errors import TocsinError
-
-RowType = TypeVar("RowType")
-Value = TypeVar("Value")
 
 VARIABLE = "BENCH_RESULTS"
 """The environment variable that redirects results to another folder, leaving the stored ones untouched."""
@@ -73,7 +70,7 @@ def write_json(file: Path, value: Any) -> None:
     write(file, msgspec.json.format(msgspec.json.encode(value)) + b"\n")
 
 
-def read_json(file: Path, kind: type[Value], remedy: str) -> Value:
+def read_json[Value](file: Path, kind: type[Value], remedy: str) -> Value:
     """Return a file's value, or raise a `TocsinError` that ends with the remedy."""
     try:
         return msgspec.json.decode(file.read_bytes(), type=kind)
@@ -81,7 +78,7 @@ def read_json(file: Path, kind: type[Value], remedy: str) -> Value:
         raise TocsinError(f"{file} cannot be read ({error}); {remedy}") from None
 
 
-def read_rows(file: Path, row: type[RowType]) -> list[RowType]:
+def read_rows[RowType](file: Path, row: type[RowType]) -> list[RowType]:
     """Return the rows of a JSON file, or an empty list if the file does not exist.
 
     Raises

@@ -7,14 +7,12 @@ import gc
 import math
 import time
 from collections.abc import Callable, Sequence
-from typing import Any, NamedTuple, TypeVar
+from typing import Any, NamedTuple
 
 from llvmlite import binding
 
 from tocsin.index.primitives.columns.gc_pause import no_garbage_collection
 from tocsin.index.primitives.jit import target
-
-Input = TypeVar("Input")
 
 _ROUNDS, _MIN_ROUNDS, _SECONDS = 5, 2, 0.2
 
@@ -51,7 +49,7 @@ class Trial(NamedTuple):
     makers: Sequence[Callable[[], Any]]
 
 
-def fastest(
+def fastest[Input](
     call: Callable[[Input], object], makers: Sequence[Callable[[], Input]], repetitions: int, seconds: float
 ) -> Span:
     """Return the sum, over all inputs, of the fastest call with each input.
@@ -82,7 +80,7 @@ def time_interleaved(trials: Sequence[Trial], rounds: int, seconds: float) -> li
         for _ in range(rounds):
             for trial, spans in zip(trials, best, strict=True):
                 for place, make in enumerate(trial.makers):
-                    spans[place] = Span(*map(min, spans[place], _timed(trial.call, make())))
+                    spans[place] = Span(*map(min, spans[place], _timed(trial.call, make()), strict=True))
             if time.perf_counter() - began > seconds:
                 break
     return [Span(sum(span.cpu for span in spans), sum(span.wall for span in spans)) for spans in best]
@@ -102,7 +100,7 @@ def time_in_turns(actions: Sequence[Callable[[], object]]) -> list[float]:
     return list(map(min, times))
 
 
-def _timed(call: Callable[[Input], object], given: Input) -> Span:
+def _timed[Input](call: Callable[[Input], object], given: Input) -> Span:
     watch = Stopwatch()
     call(given)
     return watch.read()

@@ -72,5 +72,5 @@ def _format_top(event: Event) -> int | dict[str, Any] | None:
 def _is_json_scalar(text: str) -> bool:
     try:
         return isinstance(msgspec.json.decode(text), str | bool | int | float)
-    except (msgspec.DecodeError, RecursionError):
+    except msgspec.DecodeError, RecursionError:
         return False

@@ -92,7 +92,7 @@ def _narrow_arrow(array: Any, fields: ReadFields) -> Any:
 
     try:
         return array.cast(_narrow_type(array.type, fields))
-    except (pa.ArrowException, UnicodeDecodeError):  # the conversion either reads the column or explains why not
+    except pa.ArrowException, UnicodeDecodeError:  # the conversion either reads the column or explains why not
         return array
 
 

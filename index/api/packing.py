@@ -5,9 +5,6 @@ from __future__ import annotations
 import tempfile
 from collections.abc import Callable, Collection, Mapping
 from pathlib import Path
-from typing import TypeVar
-
-Loaded = TypeVar("Loaded")
 
 
 def pack(save: Callable[[str], None]) -> dict[str, bytes]:
@@ -18,7 +15,7 @@ def pack(save: Callable[[str], None]) -> dict[str, bytes]:
         return {str(path.relative_to(folder)): path.read_bytes() for path in paths}
 
 
-def unpack(files: Mapping[str, bytes], load: Callable[[str], Loaded]) -> Loaded:
+def unpack[Loaded](files: Mapping[str, bytes], load: Callable[[str], Loaded]) -> Loaded:
     """Return what ``load`` reads from a temporary directory with these files.
 
     Memory maps outlive their files, so the directory is removed at once and a killed process leaves nothing behind.

@@ -8,7 +8,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import suppress
 from itertools import chain, repeat
 from types import NoneType
-from typing import TYPE_CHECKING, Any, Final, Protocol, TypeVar, cast
+from typing import TYPE_CHECKING, Any, Final, Protocol, cast
 from uuid import UUID
 
 import msgspec
@@ -25,7 +25,6 @@ if TYPE_CHECKING:
 
     FindReaders = Callable[[], Readers]
 
-Item = TypeVar("Item")
 
 SLICE_ROWS: Final = 4096
 """The rows that are converted at a time. As Python objects, a whole table would take many times its own memory."""
@@ -46,7 +45,7 @@ def is_table(value: object) -> bool:
     return hasattr(kind, "__arrow_c_stream__") and (hasattr(kind, "columns") or hasattr(kind, "schema"))
 
 
-def iterate_rows(
+def iterate_rows[Item](
     items: Iterable[Item] | Table, find_readers: FindReaders = lambda: None, fields: ReadFields = ALL_FIELDS
 ) -> Iterable[Item | dict[str, Any]]:
     """Return the rows of a table as dicts with the chosen ``fields``, and any other iterable as it is.
@@ -145,7 +144,7 @@ def _polars_rows(frame: Any, find_readers: FindReaders, fields: ReadFields) -> I
 
     read = [name for name in foreign if name in fields.choose(tuple(kinds)) and is_needed(name)]
     rows = _arrow_rows(frame.with_columns(polars.lit(None).alias(name) for name in foreign), find_readers, fields)
-    return map(dict.__or__, rows, frame[read].iter_rows(named=True)) if read else rows
+    return map(dict.__or__, rows, frame[read].iter_rows(named=True), strict=True) if read else rows
 
 
 def _arrow_rows(table: Table, find_readers: FindReaders, fields: ReadFields) -> Iterator[dict[str, Any]]:

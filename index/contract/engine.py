@@ -14,7 +14,7 @@ self-contained, can be shared between processes through the page cache, and runs
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from typing import Literal, Protocol, runtime_checkable
+from typing import Any, Literal, Protocol, runtime_checkable
 
 import numpy as np
 import numpy.typing as npt
@@ -24,7 +24,7 @@ from tocsin.index.events.event_block import EventBlock
 from tocsin.index.events.observed.statistics import EventStatistics
 from tocsin.schemas.records import Subscription
 
-Parts = Mapping[str, npt.NDArray[np.generic]]
+Parts = Mapping[str, npt.NDArray[Any]]
 """The named flat arrays that an engine builds for a segment."""
 
 

@@ -177,7 +177,7 @@ class EventBlock:
         """Return the same events with a default ranking each, which their own override. There may be no defaults."""
         if not defaults:
             return self
-        return self._derive(rankings=[*map(Ranking.with_defaults, self.rankings, defaults)] or defaults)
+        return self._derive(rankings=[*map(Ranking.with_defaults, self.rankings, defaults, strict=False)] or defaults)
 
     def without_extensions(self) -> EventBlock:
         """Return a copy that one of this block's `extensions` can refer to without a reference cycle."""

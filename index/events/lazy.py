@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from functools import cached_property
-from typing import TypeVar, overload
+from typing import overload
 
 import numpy as np
 import numpy.typing as npt
@@ -14,10 +14,8 @@ from tocsin.index.primitives.columns.byte_rows import ByteRows
 from tocsin.index.primitives.columns.terms import bytes_value
 from tocsin.schemas.values import Value
 
-Item = TypeVar("Item")
 
-
-class LazySequence(Sequence[Item]):
+class LazySequence[Item](Sequence[Item]):
     """A sequence that calls ``make`` with an index when that item is first read, unless it is among the ``known``."""
 
     def __init__(self, length: int, make: Callable[[int], Item], known: Mapping[int, Item] | None = None) -> None:
@@ -44,14 +42,14 @@ class LazySequence(Sequence[Item]):
         return map(self.__getitem__, self._indices)
 
 
-def take_items(items: Sequence[Item], indices: npt.NDArray[np.integer]) -> Sequence[Item]:
+def take_items[Item](items: Sequence[Item], indices: npt.NDArray[np.integer]) -> Sequence[Item]:
     """Return the given items. Those of a `LazySequence` are not read yet, and an empty sequence stays empty."""
     if isinstance(items, LazySequence):
         return LazySequence(len(indices), lambda index: items[int(indices[index])])
     return [items[index] for index in indices.tolist()] if items else ()
 
 
-class DeferredList(Sequence[Item]):
+class DeferredList[Item](Sequence[Item]):
     """A sequence whose items are all created when the first is read. A subclass knows its length without them."""
 
     @overload

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from typing import Any
+from typing import Any, NamedTuple
 from weakref import WeakValueDictionary
 
 import numpy as np
@@ -17,7 +17,6 @@ from tocsin.index.primitives.columns.memory_budget import BudgetExceeded
 from tocsin.index.primitives.jit.addresses import Slot, is_native
 from tocsin.index.primitives.jit.annotations import Int, Int32s, Int64s
 from tocsin.index.primitives.jit.interpreter import is_interpreting
-from tocsin.index.primitives.jit.prepared import Fields
 from tocsin.index.search.merged_matches import NO_MATCHES, MergedMatches
 from tocsin.index.search.query import (
     EVENTS,
@@ -102,7 +101,7 @@ class Searcher:
                 scratch.tick()
         self._pool.append(self)
 
-    def borrow(self, slot: Slot[Fields], value: Fields) -> None:
+    def borrow[Fields: NamedTuple](self, slot: Slot[Fields], value: Fields) -> None:
         """Put a value into a slot until the end of this search."""
         self._cleanups.append(slot.restore)
         slot.lend(value)

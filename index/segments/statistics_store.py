@@ -87,7 +87,7 @@ def _read(path: Location) -> tuple[EventStatistics, tuple[str, ...]] | None:
         file = open_arrays(path, KIND, VERIFY_ALL)
         names = _NAMES.decode(file.arrays["included"].tobytes())
         found = decode(file.arrays["statistics"].tobytes())
-    except (TocsinError, msgspec.DecodeError, KeyError):
+    except TocsinError, msgspec.DecodeError, KeyError:
         return None
     return None if found is None else (found, names)
 

@@ -141,7 +141,7 @@ class StoredSubscriptions:
             bodies,
             ByteRows.of([_labels_encoder.encode(s.labels) if s.labels else b"" for s in subscriptions]),
             ByteRows.of([(s.topic or "").encode() for s in subscriptions]) if has_topics else None,
-            ByteRows.of(list(map(cache(encode_policy), policies, is_scoped))) if policies else None,
+            ByteRows.of(list(map(cache(encode_policy), policies, is_scoped, strict=False))) if policies else None,
             np.array([ordinal for ordinal, s in enumerate(subscriptions) if s.paused], np.uint32),
         )
 

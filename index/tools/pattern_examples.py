@@ -24,7 +24,7 @@ def pattern_example(pattern: str, chance: random.Random) -> str | None:
     try:
         tree = parser.parse(_CODE_POINT.sub(lambda code: f"\\U{code[1]:0>8}", pattern).replace("\\z", "$"))
         return _sequence(tree, chance)
-    except (re.error, RecursionError, OverflowError):
+    except re.error, RecursionError, OverflowError:
         return None
 
 

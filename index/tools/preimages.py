@@ -17,7 +17,7 @@ def preimage(function: Derive, result: Any, time: int) -> Any:
     """Return a likely input for a result, or None. ``time`` is the event's, and a second attribute is taken as 1."""
     try:
         return _invert(function, result, time)
-    except (ArithmeticError, TypeError, ValueError):  # the function never has this result
+    except ArithmeticError, TypeError, ValueError:  # the function never has this result
         return None
 
 

@@ -141,7 +141,7 @@ def _block(events: Sequence[Event], top: int) -> EventBlock:
 
 
 def _keys(segment: npt.NDArray[np.integer], ordinal: npt.NDArray[np.integer]) -> npt.NDArray[np.int64]:
-    return segment.astype(np.int64) << 32 | ordinal.astype(np.int64)
+    return np.asarray(segment.astype(np.int64) << 32 | ordinal, np.int64)
 
 
 def _by_subscription(found: MergedMatches) -> _EngineMatches:
@@ -175,7 +175,7 @@ def matches_of_event(found: MergedMatches, event: int) -> MergedMatches:
 
 
 def _ranked(snapshot: Snapshot, rows: MergedMatches) -> list[Match]:
-    return list(map(Match, snapshot.ids(rows), rows.score.tolist()))
+    return list(map(Match, snapshot.ids(rows), rows.score.tolist(), strict=True))
 
 
 def _compare_order(event: int, ordered: list[Match], found: list[Match], report: VerificationReport) -> None:

@@ -8,7 +8,7 @@ from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from decimal import Decimal
-from typing import Any, TypeVar
+from typing import Any
 
 import msgspec
 
@@ -16,8 +16,6 @@ from tocsin.schemas.codecs.scalars import MAX_DECIMAL_BYTES, date_value, is_in_t
 from tocsin.schemas.errors import ValidationError
 from tocsin.schemas.functions.instants import DAY
 from tocsin.schemas.records import Document
-
-Result = TypeVar("Result")
 
 _MAX_PLAIN_SCALE = 400
 """A decimal with a larger scale, positive or negative, is written with an exponent instead of that many zeros."""
@@ -40,11 +38,11 @@ def encode_exactly(read: Callable[[], Any]) -> bytes:
     return read_on_any_stack(lambda: msgspec.json.encode(read()))
 
 
-def read_on_any_stack(read: Callable[[], Result]) -> Result:
+def read_on_any_stack[Result](read: Callable[[], Result]) -> Result:
     """Read a valid record again. Its first decoding may just have fitted on a shallower stack."""
     try:
         return read()
-    except (RecursionError, ValidationError):
+    except RecursionError, ValidationError:
         with ThreadPoolExecutor(1) as thread:
             return thread.submit(read).result()
 

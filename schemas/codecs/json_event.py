@@ -187,6 +187,6 @@ def _parse_weight_key(text: str) -> Value | None:
     """Parse a ``$weights`` key as a JSON string, number or boolean; return None if it is none of these."""
     try:
         value = msgspec.json.decode(text)
-    except (msgspec.DecodeError, RecursionError):
+    except msgspec.DecodeError, RecursionError:
         return None
     return value if isinstance(value, str | bool | int | float) else None

@@ -67,7 +67,7 @@ class FilterCache:
             if plan := self._plans.get(shape) or self._add_plan(shape):
                 try:
                     return self._run(plan, predicates, factors)
-                except (ValidationError, ValueError):
+                except ValidationError, ValueError:
                     break
         return None
 

@@ -6,7 +6,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Mapping, Sequence
-from typing import Any, Final, Generic, NamedTuple, TypeAlias, TypeVar
+from typing import Any, Final, NamedTuple
 
 from lark import Token
 
@@ -43,16 +43,14 @@ from tocsin.schemas.functions.nulls import not_null
 from tocsin.schemas.validation.calendar import is_cyclic
 from tocsin.schemas.validation.check import check_expression
 
-TreeWithDepth: TypeAlias = tuple[Expression, int]
+type TreeWithDepth = tuple[Expression, int]
 """A tree and its depth; a predicate alone has depth 0."""
 
-Part = TypeVar("Part")
-"""The result type of a grammar rule."""
 
-Item: TypeAlias = Token | tuple[Token, Token]
+type Item = Token | tuple[Token, Token]
 """A value of a list, or a value and its weight."""
 
-Bound: TypeAlias = Token | Instant
+type Bound = Token | Instant
 
 BOUND: Final = {">": "gt", ">=": "ge", "<": "lt", "<=": "le"}
 BOUND_REVERSED: Final = {"<": "gt", "<=": "ge", ">": "lt", ">=": "le"}
@@ -137,7 +135,7 @@ class Items(NamedTuple):
         return Condition(kind, members, {member: self.tokens, "weights": self.weighed}, negated)
 
 
-class ConditionRules(Generic[Part]):
+class ConditionRules[Part]:
     """Grammar actions for predicates. Each method receives the children of its rule."""
 
     def leaf(self, operand: Operand, condition: Condition) -> Part:

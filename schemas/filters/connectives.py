@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import re
 from functools import cache
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 from msgspec import Struct
 
@@ -53,7 +53,7 @@ class ConnectiveStep(Struct, frozen=True, gc=False):
     arity: int
 
 
-Step: TypeAlias = PredicateStep | ConnectiveStep
+type Step = PredicateStep | ConnectiveStep
 
 
 class Plan(NamedTuple):

@@ -228,7 +228,7 @@ def _listed(one: str, several: str, values: Sequence[Value], weights: Sequence[f
 def _in_parentheses(values: Sequence[Value], weights: Sequence[float] | None = None) -> str:
     texts = map(format_value, values)
     if weights is not None:
-        texts = map(str.__add__, texts, map(_weight, weights))
+        texts = map(str.__add__, texts, map(_weight, weights), strict=False)
     return f"({', '.join(texts)})"
 
 

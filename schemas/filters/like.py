@@ -5,12 +5,11 @@ from __future__ import annotations
 import re
 from enum import Enum
 from functools import lru_cache
-from typing import TypeAlias
 
 from tocsin.schemas.errors import ValidationError
 from tocsin.schemas.expression import Contains, EndsWith, Glob, StartsWith
 
-TextLeaf: TypeAlias = type[Contains | EndsWith | Glob | StartsWith]
+type TextLeaf = type[Contains | EndsWith | Glob | StartsWith]
 
 
 class Wildcard(Enum):
@@ -20,7 +19,7 @@ class Wildcard(Enum):
     ONE = "?"
 
 
-Piece: TypeAlias = str | Wildcard
+type Piece = str | Wildcard
 """Literal text or a wildcard."""
 
 _WILD = {"%": Wildcard.ANY, "_": Wildcard.ONE}

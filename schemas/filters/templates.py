@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Sequence
-from typing import Any, Final, NamedTuple, TypeAlias
+from typing import Any, Final, NamedTuple
 
 from lark import Token
 from msgspec.structs import asdict, replace
@@ -17,7 +17,7 @@ from tocsin.schemas.filters.shapes import LIST_ITEM, LITERAL, MARKER
 from tocsin.schemas.functions.nulls import not_null, null_subject
 from tocsin.schemas.values import Number
 
-Reader: TypeAlias = Callable[[Sequence[str]], Any]
+type Reader = Callable[[Sequence[str]], Any]
 """Returns the value of a field, given the literals of a predicate."""
 
 

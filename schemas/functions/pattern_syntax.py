@@ -21,7 +21,7 @@ def _load_parser() -> SimpleNamespace:
     try:
         module = import_module("re._parser")
         return SimpleNamespace(parse=module.parse, **{name: getattr(module, name) for name in _CONSTANTS})
-    except (ImportError, AttributeError):
+    except ImportError, AttributeError:
         return SimpleNamespace(parse=_reject, **dict.fromkeys(_CONSTANTS))
 
 

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 from itertools import accumulate
-from typing import Any, Final, TypeAlias
+from typing import Any, Final
 
 from tocsin.schemas.expression import SELF
 from tocsin.schemas.functions.record_types import TYPE, TypeName, add_types
@@ -209,7 +209,7 @@ def _drop_nulls(fields: list[Any]) -> list[Any]:
     return [field for field in fields if field is not None]
 
 
-_Prefix: TypeAlias = "str | tuple[_Prefix, str]"
+type _Prefix = "str | tuple[_Prefix, str]"
 """The start of a dotted name. It is joined only for a value, because a name without any can be of any length."""
 
 

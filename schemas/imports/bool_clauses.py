@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 from math import prod
-from typing import Any, Literal, NamedTuple, TypeAlias
+from typing import Any, Literal, NamedTuple
 
 from msgspec.structs import replace
 
@@ -18,7 +18,7 @@ from tocsin.schemas.imports.parts import combine, next_depth
 from tocsin.schemas.validation.check import too_many_leaves
 from tocsin.schemas.validation.cost import active_meter
 
-Occur: TypeAlias = Literal["must", "should", "must_not"]
+type Occur = Literal["must", "should", "must_not"]
 
 
 class Clause(NamedTuple):
@@ -28,7 +28,7 @@ class Clause(NamedTuple):
     query: Query
 
 
-Query: TypeAlias = Expression | list[Clause]
+type Query = Expression | list[Clause]
 
 
 class Boosted(list[Clause]):

@@ -8,7 +8,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from itertools import takewhile
 from operator import itemgetter
-from typing import Any, Final, NamedTuple, TypeVar, cast
+from typing import Any, Final, NamedTuple, cast
 
 from tocsin.schemas.expression import Attribute, Derive
 from tocsin.schemas.filters.like import literal_glob
@@ -61,8 +61,6 @@ _OFF: Final = (False, "false")
 
 _NAME_STEPS: Final = 5
 """The work of testing a pattern on a name, or of resolving a name."""
-
-Result = TypeVar("Result")
 
 
 class Field(NamedTuple):
@@ -173,7 +171,7 @@ class Context:
         """The names or patterns that a query string searches by default."""
         return self.fields.default_fields if isinstance(self.fields, IndexFields) else IndexFields.default_fields
 
-    def recall(self, key: tuple[str, ...], compute: Callable[[], Result]) -> Result:
+    def recall[Result](self, key: tuple[str, ...], compute: Callable[[], Result]) -> Result:
         """Compute a fact about the mapping once for all clauses."""
         if key not in self._known:
             self._known[key] = compute()

@@ -127,7 +127,7 @@ def in_range(
         return _address_range(field.attribute, bounds, path)
     if field.kind == "number":
         numbers = {name: _expect_number(one, path) for name, one in bounds.items()}
-        if field.options.get("type") == "unsigned_long" and any(map(_is_rounded, bounds, bounds.values())):
+        if field.options.get("type") == "unsigned_long" and any(map(_is_rounded, bounds, bounds.values(), strict=True)):
             context.note_ambiguity(
                 f"a range rounds the values of {field.label} above {INT64_MAX}, so one within 2,048 of a bound can "
                 "fall on the wrong side; list exact values with terms, or map the field as double to accept that",

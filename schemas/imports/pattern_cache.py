@@ -73,7 +73,7 @@ class PatternCache:
                 if field.step in trees or leaves > limits.leaves or cost > limits.cost or repeated > MAX_REPEATED:
                     return None
                 trees[field.step] = field.tree
-        except (ValidationError, ValueError, RecursionError):
+        except ValidationError, ValueError, RecursionError:
             return None
         return combine(And, tuple(trees.values())), magnitude
 
@@ -94,7 +94,7 @@ def convert_cached(pattern: Any, dialect: str | None, limits: Limits) -> tuple[E
     if isinstance(pattern, str):
         try:
             pattern = _decode(pattern)
-        except (msgspec.DecodeError, UnicodeEncodeError, RecursionError):
+        except msgspec.DecodeError, UnicodeEncodeError, RecursionError:
             return None
     name = "eventbridge" if dialect is None else dialect
     return _get_cache(limits, name).convert(pattern) if isinstance(pattern, dict) and name in DIALECTS else None

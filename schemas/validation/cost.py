@@ -213,7 +213,7 @@ def _identity(leaf: Leaf) -> object:
     """Return a key that equal leaves share. The leaf itself will not do, since Python takes true for 1."""
     try:
         return repr(leaf)
-    except (ValueError, RecursionError):  # its conditions are not validated yet; the validator reports them
+    except ValueError, RecursionError:  # its conditions are not validated yet; the validator reports them
         return id(leaf)
 
 

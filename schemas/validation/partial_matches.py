@@ -53,7 +53,7 @@ def count_partial_matches(pattern: str) -> float | None:
         with warnings.catch_warnings():
             warnings.simplefilter("ignore")  # the parser warns about future changes to Python's syntax
             walk.sequence(parser.parse(_RE2_ONLY.sub(_to_python, pattern)), _ANCHORED)
-    except (re.error, RecursionError, OverflowError, ValueError):
+    except re.error, RecursionError, OverflowError, ValueError:
         return None
     return walk.alive
 

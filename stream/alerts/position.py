@@ -117,7 +117,7 @@ def find_position(settings: Settings, ends: clients.BrokerMetadata, waits: bool 
 def _decode_header(text: str | bytes) -> _Header | None:
     try:
         return _header_decoder.decode(text)
-    except (msgspec.DecodeError, UnicodeDecodeError):
+    except msgspec.DecodeError, UnicodeDecodeError:
         return None
 
 

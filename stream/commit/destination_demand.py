@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 from functools import reduce
-from typing import TypeVar
 
 import msgspec
 import numpy as np
@@ -15,8 +14,6 @@ from tocsin.stream.base.config.settings import Settings
 from tocsin.stream.kafka.destinations import NO_DEMAND, Demand
 from tocsin.stream.tasks.rows import Kind
 from tocsin.stream.tasks.transaction_parts import Row, batch_of
-
-Value = TypeVar("Value")
 
 _ARRAY = b"\xdd"
 """MessagePack's marker for an array whose length follows in four bytes."""
@@ -89,6 +86,6 @@ class DemandReader:
         return Demand(topics, size, min(millis), max(millis), keys.null_count > 0)
 
 
-def _decode_all(decoder: msgspec.msgpack.Decoder[list[Value]], values: pa.Array) -> list[Value]:
+def _decode_all[Value](decoder: msgspec.msgpack.Decoder[list[Value]], values: pa.Array) -> list[Value]:
     """Decode a column in one call, as the items of an array."""
     return decoder.decode(b"".join([_ARRAY, len(values).to_bytes(4, "big"), from_arrow(values).data.data]))

@@ -265,7 +265,7 @@ class RecordWriter:
         if len(row) + len(key or b"") <= max_bytes and earliest <= millis <= latest and not (needs_key and key is None):
             try:
                 self._producer.produce(topic, value, key, -1, None, None, millis, headers)
-            except (BufferError, KafkaException):  # the full call waits or records the error
+            except BufferError, KafkaException:  # the full call waits or records the error
                 self._produce(topic, key, value, headers or [], -1, millis)
             if 0 < millis < retained_from:
                 self.past_retention[topic] += 1

@@ -5,7 +5,7 @@ from __future__ import annotations
 import time
 from collections.abc import Callable, Iterable, Mapping
 from types import TracebackType
-from typing import Self, TypeVar
+from typing import Self
 
 from confluent_kafka import (
     OFFSET_INVALID,
@@ -29,8 +29,6 @@ from tocsin.stream.kafka.errors import ConnectionErrors, as_acl_error, configura
 from tocsin.stream.kafka.finalization import AdminClient
 from tocsin.stream.kafka.logins import is_login_error
 from tocsin.stream.kafka.token_callback import check_callback
-
-Answer = TypeVar("Answer")
 
 RETRY_SECONDS = 60.0
 """How long transient errors are retried. It spans several requests and the election of new leaders."""
@@ -173,7 +171,7 @@ class BrokerMetadata:
     ) -> None:
         del self._admin
 
-    def ask(self, question: Callable[[AdminClient], Answer], about: str) -> Answer:
+    def ask[Answer](self, question: Callable[[AdminClient], Answer], about: str) -> Answer:
         """Run an admin request concerning the topic or group ``about``, retrying transient errors.
 
         Raises
@@ -278,7 +276,7 @@ def _offset(place: TopicPartition, result: ListOffsetsResultInfo) -> int:
     return int(result.offset)
 
 
-def retry_transient(ask: Callable[[], Answer], seconds: float | None = None) -> Answer:
+def retry_transient[Answer](ask: Callable[[], Answer], seconds: float | None = None) -> Answer:
     """Call ``ask`` and retry while it fails with a transient error.
 
     Raises
@@ -332,7 +330,7 @@ def committed_metadata(group: Consumer, topic: str) -> str:
     return retry_transient(ask)
 
 
-def request_or_raise(settings: Settings, ask: Callable[[], Answer], right: str, name: str) -> Answer:
+def request_or_raise[Answer](settings: Settings, ask: Callable[[], Answer], right: str, name: str) -> Answer:
     """Like `retry_transient`, but raise TocsinError; the request needs the ACL ``right`` on resource ``name``.
 
     Raises

@@ -23,7 +23,7 @@ key                             writer    value
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 import msgspec
 
@@ -40,8 +40,6 @@ MAX_AHEAD = 300_000_000
 """A timestamp that is more microseconds ahead than this is replaced, or it could silence a key for a long time."""
 
 _FIRST, _LAST = 1, 2
-
-Value = TypeVar("Value")
 
 
 class Message(NamedTuple):
@@ -176,7 +174,7 @@ def check_rules(version: int) -> None:
         raise unknown_content(f"version {version} of the rules, and this release knows versions up to {CURRENT_RULES}")
 
 
-def decoder_of(kind: type[Value], name: str) -> Callable[[bytes], Value]:
+def decoder_of[Value](kind: type[Value], name: str) -> Callable[[bytes], Value]:
     """Return a function that decodes a value of the log, or raises `TocsinError`."""
     decoder = msgspec.msgpack.Decoder(kind)
 

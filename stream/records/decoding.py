@@ -6,7 +6,7 @@ from collections.abc import Callable
 from functools import cache, wraps
 from importlib import import_module
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Literal, ParamSpec, TypeVar
+from typing import TYPE_CHECKING, Any, Literal
 
 import msgspec
 
@@ -30,9 +30,6 @@ if TYPE_CHECKING:
     from tocsin.schemas.codecs.protobuf.event_decoder import MessageDecoder
 
 RegistryFailure = Literal["wait", "dead-letter"]
-
-Parameters = ParamSpec("Parameters")
-Decoded = TypeVar("Decoded")
 
 
 class Decoding(msgspec.Struct, frozen=True):
@@ -215,7 +212,9 @@ def _registry(decoding: Decoding) -> Registry | None:
     return RegistryClient(dict(decoding.registry), decoding.topic)
 
 
-def _with_policies(decoding: Decoding, value_place: int, decode: Callable[..., Decoded]) -> Callable[..., Decoded]:
+def _with_policies[Decoded](
+    decoding: Decoding, value_place: int, decode: Callable[..., Decoded]
+) -> Callable[..., Decoded]:
     """Wrap a decoder so that it names another framing, applies ``registry_failure``, and is guarded.
 
     ``value_place`` is the index of the record's value among the decoder's arguments.
@@ -240,7 +239,7 @@ def _with_policies(decoding: Decoding, value_place: int, decode: Callable[..., D
     return guard_decoder(wrapper)
 
 
-def guard_decoder(decode: Callable[Parameters, Decoded]) -> Callable[Parameters, Decoded]:
+def guard_decoder[**Parameters, Decoded](decode: Callable[Parameters, Decoded]) -> Callable[Parameters, Decoded]:
     """Wrap a decoder so that an unexpected exception rejects the record instead of stopping the job.
 
     A poison record stays on its topic and would stop the job again after every restart. Memory and I/O errors are not
@@ -251,7 +250,7 @@ def guard_decoder(decode: Callable[Parameters, Decoded]) -> Callable[Parameters,
     def wrapper(*args: Parameters.args, **kwargs: Parameters.kwargs) -> Decoded:
         try:
             return decode(*args, **kwargs)
-        except (TocsinError, MemoryError, OSError):
+        except TocsinError, MemoryError, OSError:
             raise
         except Exception as error:
             raise ValidationError(

@@ -20,7 +20,7 @@ def headers_of(record: Message) -> list[tuple[str, bytes | None]]:
     """Return a record's headers; none if a name is not UTF-8, which the Kafka client cannot represent."""
     try:
         headers = record.headers() or []
-    except (UnicodeDecodeError, SystemError):
+    except UnicodeDecodeError, SystemError:
         return []
     pairs = headers.items() if isinstance(headers, dict) else headers
     return [(name, value.encode() if isinstance(value, str) else value) for name, value in pairs]

@@ -4,12 +4,10 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable, Hashable, Mapping
-from typing import Any, TypeVar
+from typing import Any
 
 from tocsin.schemas.codecs.registry.lookup import MAX_SCHEMA_ID, NOT_FOUND, is_not_found, unavailable_error
 from tocsin.schemas.errors import TocsinError
-
-Answer = TypeVar("Answer")
 
 DEFAULTS: dict[str, str] = {
     # The client's default is no timeout, and a blocked worker could not postpone its micro-batch.
@@ -144,7 +142,7 @@ class RegistryClient:
             if not is_not_found(error):
                 raise
 
-    def _request(self, request: Hashable, call: Callable[[], Answer]) -> Answer:
+    def _request[Answer](self, request: Hashable, call: Callable[[], Answer]) -> Answer:
         since = time.monotonic() - BACKOFF_SECONDS
         self._failures = {key: failure for key, failure in self._failures.items() if failure[0] > since}
         if (failure := self._failures.get(None) or self._failures.get(request)) is not None:

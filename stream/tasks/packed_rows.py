@@ -53,7 +53,8 @@ def unpack(batches: Iterable[pa.RecordBatch]) -> Batches:
 
 def unpack_value(value: pa.BinaryScalar) -> Batches:
     """Return the batches in the value of one packed row."""
-    return iter(pa.ipc.open_stream(value.as_buffer(), options=_READING))
+    batches: Batches = iter(pa.ipc.open_stream(value.as_buffer(), options=_READING))
+    return batches
 
 
 def _run_packed(function: Callable[[Batches], Batches], batches: Batches) -> Batches:

@@ -56,7 +56,7 @@ class Probe(NamedTuple):
             names = [name for name in fields if name.startswith(f"{HEADERS}.")]
             headers = [(name.partition(".")[2], text) for name in names for text in _encode_texts(fields.pop(name))]
             value = msgspec.json.encode(to_document(fields))
-        except (UnicodeError, RecursionError):
+        except UnicodeError, RecursionError:
             return None
         size = len(value) + len(key or b"") + sum(len(text) for _, text in headers)
         return (

@@ -57,7 +57,7 @@ def test_the_kernel_gives_the_results_of_the_oracle(name):
     values, operands = ([draw_number(rng) for _ in range(5000)] + [0, 1000, 0.1] for _ in range(2))
     found = numeric_results(name, ExactNumbers.of(operands), ExactNumbers.of(values), in_pairs=True)
     results = ExactNumbers(found.kind[0].astype(bool), found.content[0]).to_list()
-    assert results == list(map(getattr(arithmetic, name), values, operands))
+    assert results == list(map(getattr(arithmetic, name), values, operands, strict=True))
 
 
 def draw_range(rng):

@@ -11,19 +11,19 @@ from pathlib import Path
 
 import pytest
 from confluent_kafka import Producer
+from pyspark.sql.classic.dataframe import DataFrame
 
 from tests.e2e.harness import PATIENCE, Client, JobUnderTest, Topics, quiet, running_job, started
 from tests.support.stream.forced_splits import PIECE_SIZE, force_splits, split_passes
 from tests.support.stream.scrape import get, samples
 from tests.support.waiting import wait_for
 from tocsin.stream.base.common.lock import read_holder
-from tocsin.stream.base.jvm.spark_versions import installed_version
 from tocsin.stream.kafka.committed import CommittedReader
 from tocsin.stream.kafka.topics import ensure_topics
-from tocsin.stream.queries import batch_size, pass_planner, worker_pass
+from tocsin.stream.queries import batch_size, worker_pass
 from tocsin.stream.queries.parallelism import piece_size
 from tocsin.stream.queries.parallelism.load import BatchLoad
-from tocsin.stream.spark import shims, splitting
+from tocsin.stream.spark import splitting
 
 SUBSCRIPTIONS = {"all": {"filter": "n >= 0"}, "third": {"filter": "a = 0"}}
 POLICY = {"filter": "a < 2", "alert": {"per": ["$key"], "on_change": True}}
@@ -147,8 +147,7 @@ def test_topics_gaps_policies_dead_letters_and_a_replay(broker, spark, tmp_path,
                     publisher.send(2 * PIECE_SIZE, padding="x" * 90_000)
                     publisher.check()
             assert set(split_passes(tmp_path)) == ({"driver", "tasks"} if commit == "auto" else {commit})
-            if installed_version() >= (4, 1):
-                wait_for(lambda: shuffle_files(spark) <= files, 20, "the shuffle files stay")
+            wait_for(lambda: shuffle_files(spark) <= files, 20, "the shuffle files stay")
 
             job.arm("events.committed", signal.SIGKILL)  # the driver is then between two pieces
             publisher.send(40)
@@ -190,7 +189,7 @@ def reverse_the_pieces(patch):
 
 
 def break_the_shuffle(patch):
-    patch.setattr(pass_planner, "repartition_by_id", lambda frame, *_: frame.where("raise_error('no disk') IS NULL"))
+    patch.setattr(DataFrame, "repartitionById", lambda frame, *_: frame.where("raise_error('no disk') IS NULL"))
 
 
 @pytest.mark.parametrize(("commit", "harm"), [("driver", reverse_the_pieces), ("tasks", break_the_shuffle)])
@@ -236,7 +235,7 @@ def test_some_jobs_never_split(broker, spark, tmp_path, monkeypatch, cause):
 def test_a_spark_that_would_keep_the_leftovers_does_not_split(spark, monkeypatch):
     assert splitting.count_cores(spark) == 2
     assert 2**29 < splitting.heap_bytes(spark) <= 2**30
-    monkeypatch.setattr(shims, "installed_version", lambda: (4, 0))
+    monkeypatch.setattr(splitting, "SHUFFLE_CLEANUP", "spark.not.set.by.the.host")
     assert [splitting.is_cleaned_up(spark, has_shuffles) for has_shuffles in (False, True)] == [True, False]
     monkeypatch.setitem(splitting.FETCH_CACHE, "spark.not.set.by.the.host", "5s")
     assert not splitting.is_cleaned_up(spark, False)

@@ -82,7 +82,7 @@ class Proxy:
         try:
             if await asyncio.to_thread(self.refuses, writer.get_extra_info("peername")[1]):
                 return
-            with contextlib.suppress(OSError, asyncio.CancelledError):  # Python 3.11 logs a cancelled handler
+            with contextlib.suppress(OSError, asyncio.CancelledError):
                 inner_reader, inner_writer = await asyncio.open_connection(HOST, self.target)
                 writers.append(inner_writer)
                 self._writers.add(inner_writer)

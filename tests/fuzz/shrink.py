@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable, Iterator, Sequence
-from typing import TypeVar
 
 import msgspec
 
@@ -13,7 +12,6 @@ from tocsin.schemas.expression import And, Expression, Not, Or
 from tocsin.schemas.records import Event, Subscription
 from tocsin.schemas.validation.check import check_subscription
 
-Item = TypeVar("Item")
 Differs = Callable[[Sequence[Subscription], Sequence[Event]], bool]
 
 SECONDS = 60.0
@@ -46,7 +44,7 @@ def shrink(
     return min_population, min_events
 
 
-def _without_items(items: list[Item], still_fails: Callable[[list[Item]], bool]) -> list[Item]:
+def _without_items[Item](items: list[Item], still_fails: Callable[[list[Item]], bool]) -> list[Item]:
     """Remove runs of items while the failure persists, halving the run length each pass (delta debugging)."""
     length = len(items) // 2
     while length:
@@ -61,7 +59,7 @@ def _without_items(items: list[Item], still_fails: Callable[[list[Item]], bool])
     return items
 
 
-def _with_simpler_items(
+def _with_simpler_items[Item](
     items: list[Item], simpler: Callable[[Item], Iterator[Item]], still_fails: Callable[[list[Item]], bool]
 ) -> list[Item]:
     """Replace items with simpler ones while the failure persists."""

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import random
 from collections.abc import Callable, Sequence
-from typing import Any, TypeVar
+from typing import Any
 
 from tests.support.vocabularies import (
     ADDRESSES,
@@ -57,8 +57,6 @@ from tocsin.schemas.records import Subscription
 from tocsin.schemas.validation.check import check_subscription
 from tocsin.schemas.values import Value, value_key
 
-Item = TypeVar("Item")
-
 ATTRIBUTES = ("a", "b", "c", "geo.lat")
 VOCABULARIES: tuple[tuple[Value, ...], ...] = (
     TEXTS,
@@ -100,7 +98,7 @@ class LeafDraw:
             if is_valid(Subscription("", leaf)):
                 return leaf
 
-    def _one(self, items: Sequence[Item]) -> Item:
+    def _one[Item](self, items: Sequence[Item]) -> Item:
         return self._random.choice(items)
 
     def _odds(self, probability: float) -> bool:

@@ -175,6 +175,6 @@ def decode(data: bytes) -> EventStatistics | None:
     try:
         envelope = _envelope.decode(data)
         found = _statistics.decode(envelope.statistics) if envelope.format == FORMAT else None
-    except (msgspec.DecodeError, UnicodeDecodeError):
+    except msgspec.DecodeError, UnicodeDecodeError:
         return None
     return found if found is not None and math.isfinite(found.seen) else None

@@ -186,7 +186,7 @@ def _list_plain_fields(message: Any) -> list[tuple[str, int]]:
 def _is_plain_entry(message: Any) -> bool:
     if [(field.name, field.number) for field in message.fields] != [("key", 1), ("value", 2)]:
         return False
-    return message.fields[0].type in _KEY_TYPES and not any(map(is_repeated, message.fields))
+    return message.fields[0].type in _KEY_TYPES and not any(field.is_repeated for field in message.fields)
 
 
 def _avro_type(type_: Any, family: str) -> Any:

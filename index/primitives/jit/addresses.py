@@ -14,7 +14,7 @@ from __future__ import annotations
 import ctypes
 from collections.abc import Sequence
 from functools import cache
-from typing import Any, Generic, NamedTuple
+from typing import Any, NamedTuple
 
 import numpy as np
 import numpy.typing as npt
@@ -26,7 +26,7 @@ from tocsin.index.primitives.jit.bundles import Prepared
 from tocsin.index.primitives.jit.extending import intrinsic
 from tocsin.index.primitives.jit.interpreter import is_interpreting, with_python_form
 from tocsin.index.primitives.jit.kernel import kernel
-from tocsin.index.primitives.jit.prepared import Fields, prepared
+from tocsin.index.primitives.jit.prepared import prepared
 
 DONE, HANDED_OVER = 0, 15
 """The status of a step that has done its work, and of one that has no call. A kernel's own statuses lie in between."""
@@ -44,12 +44,12 @@ def is_native() -> bool:
     return not (config.DISABLE_JIT or is_interpreting())  # type: ignore[attr-defined]
 
 
-def native(value: Fields) -> Fields:
+def native[Fields: NamedTuple](value: Fields) -> Fields:
     """Return a bundle prepared, unless it is so already or kernels are interpreted."""
     return value if isinstance(value, Prepared) or not is_native() else prepared(value)
 
 
-class Slot(Generic[Fields]):
+class Slot[Fields: NamedTuple]:
     """A bundle at a fixed address. Calls that are bound to the slot see the ``value`` that it has when they run."""
 
     def __init__(self, value: Fields) -> None:

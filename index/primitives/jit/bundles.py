@@ -10,7 +10,7 @@ from __future__ import annotations
 
 import zlib
 from functools import cache
-from typing import Any, NoReturn, TypeVar
+from typing import Any, NoReturn
 
 import numpy as np
 from llvmlite import ir
@@ -28,8 +28,6 @@ from numba.extending import (
 
 from tocsin.index.primitives.jit.extending import intrinsic
 from tocsin.index.primitives.jit.target import kernel_target
-
-Kind = TypeVar("Kind", bound=type)
 
 
 class Bundle(types.Type):
@@ -53,7 +51,7 @@ class Bundle(types.Type):
         return f"{self.tuple_type.instance_class.__name__}_{zlib.crc32(self.name.encode()):x}", ()
 
 
-def bundle(kind: Kind) -> Kind:
+def bundle[Kind: type](kind: Kind) -> Kind:
     """Register a named tuple class so that kernels receive it, and any named tuples nested in it, by pointer."""
     typeof_impl.register(kind)(lambda value, context: Bundle(_member_type(value, context)))
     return kind

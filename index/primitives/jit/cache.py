@@ -106,7 +106,7 @@ class KernelCache(NullCache):
         for content in read_cached(self.file_name(sig), _is_intact):
             try:
                 signature, compiled = pickle.loads(content)  # it ignores the checksum at the end
-            except (ImportError, AttributeError):
+            except ImportError, AttributeError:
                 continue
             if signature == sig:
                 return CompileResult._rebuild(target_context, *compiled)

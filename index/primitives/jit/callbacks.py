@@ -24,7 +24,7 @@ Callback = npt.NDArray[np.int64]
 
 def callback_of(function: Callable[[], bool]) -> Callback:
     """Return what a kernel passes to `call_back` to get the function's result."""
-    return np.frombuffer(ctypes.py_object(function), np.int64)  # type: ignore[call-overload]
+    return np.frombuffer(ctypes.py_object(function), np.int64)
 
 
 @intrinsic

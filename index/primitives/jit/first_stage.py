@@ -3,13 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import TypeVar
 
 from tocsin.index.primitives.jit.cache import KernelMissing, cached_only
 from tocsin.index.primitives.jit.folders import is_cached
 from tocsin.index.primitives.jit.marker import first_stage_of, is_marked
-
-Result = TypeVar("Result")
 
 
 class EarlyKernels:
@@ -23,7 +20,7 @@ class EarlyKernels:
         """Return whether an `attempt` may succeed. This reads files."""
         return is_marked(self._stage) and (self._missing is None or is_cached(self._missing))
 
-    def attempt(self, work: Callable[[], Result]) -> Result | None:
+    def attempt[Result](self, work: Callable[[], Result]) -> Result | None:
         """Return the result of the work, or None if a kernel is missing. The work must survive an interruption."""
         try:
             with cached_only():

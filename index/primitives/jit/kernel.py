@@ -10,7 +10,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from functools import cached_property
-from typing import Any, TypeVar, cast
+from typing import Any, cast
 
 from numba import config
 from numba.core.compiler_lock import global_compiler_lock
@@ -24,8 +24,6 @@ from tocsin.index.primitives.jit.compiler.shortcuts import taking_shortcuts
 from tocsin.index.primitives.jit.target import kernel_target
 
 __all__ = ["bundle", "inlined", "kernel"]
-
-Function = TypeVar("Function", bound=Callable[..., Any])
 
 
 class Kernel(CPUDispatcher):
@@ -49,15 +47,15 @@ class Kernel(CPUDispatcher):
         return linked_type(self)
 
 
-def kernel(function: Function) -> Function:
+def kernel[Function: Callable[..., Any]](function: Function) -> Function:
     """Make a function a kernel with the same signature."""
     return _dispatcher_of(function, forceinline=False)
 
 
-def inlined(function: Function) -> Function:
+def inlined[Function: Callable[..., Any]](function: Function) -> Function:
     """Make a function a kernel with the same signature, which is inlined into the kernels that call it."""
     return _dispatcher_of(function, forceinline=True)
 
 
-def _dispatcher_of(function: Function, **options: bool) -> Function:
+def _dispatcher_of[Function: Callable[..., Any]](function: Function, **options: bool) -> Function:
     return function if config.DISABLE_JIT else cast(Function, Kernel(function, **options))  # type: ignore[attr-defined]

@@ -12,13 +12,11 @@ import threading
 from collections.abc import Callable
 from contextlib import ExitStack
 from functools import wraps
-from typing import Any, TypeVar, cast
+from typing import Any, cast
 from weakref import WeakSet
 
 from llvmlite.binding import ffi
 from numba.core.compiler_lock import global_compiler_lock
-
-Method = TypeVar("Method", bound=Callable[..., Any])
 
 _turnstile = threading.RLock()
 """Held during a fork. Threads queue here, so that one which calls in a tight loop cannot starve the fork."""
@@ -48,7 +46,7 @@ def delay_fork() -> threading.RLock:
     return guard
 
 
-def synchronized(method: Method) -> Method:
+def synchronized[Method: Callable[..., Any]](method: Method) -> Method:
     """Make a method hold its object's ``_lock``, and delay forks, while it runs."""
 
     @wraps(method)

@@ -6,7 +6,7 @@ takes longer than matching an event.
 
 from __future__ import annotations
 
-from typing import NamedTuple, TypeVar, cast
+from typing import NamedTuple, cast
 
 import numpy as np
 from numba import config, typeof
@@ -16,13 +16,11 @@ from tocsin.index.primitives.jit.annotations import UInt8s
 from tocsin.index.primitives.jit.bundles import Prepared, prepared_class, write_image
 from tocsin.index.primitives.jit.kernel import kernel
 
-Fields = TypeVar("Fields", bound=NamedTuple)
-
 _classes: dict[tuple[type, bytes], type[Prepared]] = {}
 """By the dispatcher's own key for an argument, because finding a bundle's type in Python is slow."""
 
 
-def prepared(value: Fields) -> Fields:
+def prepared[Fields: NamedTuple](value: Fields) -> Fields:
     """Return a pre-converted bundle that kernels accept in place of ``value``, alone or nested in another bundle.
 
     The result keeps the arrays alive. Python code can read its fields by name but cannot unpack it like a tuple.

@@ -39,7 +39,7 @@ def fails_early(patterns: Sequence[str]) -> list[bool]:
 def _fails_early(pattern: str) -> bool:
     try:
         return len(pattern) <= MAX_LENGTH and _literal_first(parser.parse(pattern)) is True
-    except (re.error, RecursionError, OverflowError, ValueError):
+    except re.error, RecursionError, OverflowError, ValueError:
         return False
 
 

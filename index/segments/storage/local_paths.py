@@ -46,5 +46,5 @@ def require_local_path(
 def _holds_data(path: Path) -> bool:
     try:
         return path.is_file() or any(path.iterdir())
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return False

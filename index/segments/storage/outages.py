@@ -7,11 +7,9 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
 from dataclasses import dataclass, field
-from typing import Self, TypeVar
+from typing import Self
 
 from tocsin.schemas.state_errors import RetriableError
-
-T = TypeVar("T")
 
 BRIEF_SECONDS = 3.0
 """How long a command or a task retries. A mistyped address fails quickly, and a task leaves the wait to the job."""
@@ -120,7 +118,7 @@ class Wait:
                 log("the object store answers again")
 
 
-def retry(attempt: Callable[[], T]) -> T:
+def retry[T](attempt: Callable[[], T]) -> T:
     """Call an idempotent function until the store answers.
 
     Raises

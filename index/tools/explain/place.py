@@ -47,7 +47,7 @@ def place_in_job(snapshot: Snapshot, subscription: Subscription, event: Event, t
     plain = snapshot.without_policies
     found = plain.match(EventBlock.from_events([event], top).with_rankings([ranking]))
     groups = (group_of(_decode_labels(labels), ranking) for labels in plain.labels(found))
-    result = list(map(Match, plain.ids(found), found.score.tolist(), groups))
+    result = list(map(Match, plain.ids(found), found.score.tolist(), groups, strict=True))
     own = Match(subscription.id.encode(), points, group_of(subscription.labels, ranking))
     return place_in(result, own, top, ranking)
 

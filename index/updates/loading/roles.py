@@ -13,7 +13,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from functools import cache, partial
 from itertools import pairwise
-from typing import Any, Final, TypeAlias
+from typing import Any, Final
 
 import numpy as np
 import numpy.typing as npt
@@ -34,10 +34,10 @@ from tocsin.schemas.validation.output_topic import check_topic_name
 from tocsin.schemas.validation.thresholds import to_weight_units
 from tocsin.schemas.values import WEIGHT_LIMIT, score_term
 
-Column: TypeAlias = Sequence[Any]
+type Column = Sequence[Any]
 """One value for each row. All have the same type."""
 
-Classes: TypeAlias = npt.NDArray[np.bool_] | npt.NDArray[np.uint8]
+type Classes = npt.NDArray[np.bool_] | npt.NDArray[np.uint8]
 
 MAX_NEAR_KEYWORDS, _MAX_NEAR_CHARACTERS = 9, 100
 """Keywords within these limits add nothing to the cost of a proximity predicate."""
@@ -142,7 +142,7 @@ def _are_distinct(columns: Sequence[Column], *keys: Callable[[Column], Column]) 
 
 def _are_ascending(columns: Sequence[Column], key: Callable[[Column], Column] = _unchanged) -> Bools:
     ((low, high),) = pairwise(map(key, columns))
-    return np.fromiter(map(operator.lt, low, high), np.bool_, len(low))
+    return np.fromiter(map(operator.lt, low, high, strict=True), np.bool_, len(low))
 
 
 def _fold(column: Column) -> Column:

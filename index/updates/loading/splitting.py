@@ -96,7 +96,7 @@ def _decode_literals(literals: ByteRows, rows: Int64s) -> tuple[Int64s, list[Any
     """Return the rows whose literals are valid JSON, and those literals row by row."""
     try:
         return rows, _decode(b"[%b]" % literals.take(rows).data[:-1].tobytes())
-    except (msgspec.DecodeError, UnicodeDecodeError):
+    except msgspec.DecodeError, UnicodeDecodeError:
         if len(rows) == 1:
             return rows[:0], []
     (low, first), (high, second) = (_decode_literals(literals, half) for half in np.array_split(rows, 2))

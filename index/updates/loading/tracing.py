@@ -98,7 +98,7 @@ def trace(shape: bytes, literals: Sequence[Any], varying: Collection[int], limit
         others = [changed.get(column, literal) for column, literal in enumerate(literals)]
         other = decode_subscription("", join_record(shape, others), limits)
         values = [site.value for site in find_sites(other)]
-    except (ValidationError, TooDeep):
+    except ValidationError, TooDeep:
         return None
     if len(values) != len(sites) or encode_subscription(fill_sites(sample, values)) != encode_subscription(other):
         return None
@@ -153,7 +153,7 @@ def _separate(columns: Sequence[int]) -> list[set[int]]:
 def join_record(shape: bytes, literals: Sequence[Any]) -> bytes:
     """Return the record that has a shape and these literals."""
     texts = [_encode(literal)[1:-1] if isinstance(literal, str) else _encode(literal) for literal in literals]
-    return b"".join(map(operator.add, _split_at_markers(shape), [*texts, b""]))
+    return b"".join(map(operator.add, _split_at_markers(shape), [*texts, b""], strict=False))
 
 
 def _list_readings(literal: Any) -> tuple[Reading, ...]:

@@ -145,7 +145,7 @@ def _convert_entries(convert: Convert | None, value: Any) -> Any:
 def _from_base64(value: Any) -> bytes | None:
     try:
         return a2b_base64(value, strict_mode=True)
-    except (TypeError, ValueError):
+    except TypeError, ValueError:
         return None
 
 

@@ -124,7 +124,7 @@ def _read_struct(schema: dict[str, Any], name: str, depth: int) -> Type:
 def _read_scale(schema: dict[str, Any]) -> int:
     try:
         scale = int(schema["parameters"]["scale"])
-    except (KeyError, TypeError, ValueError):
+    except KeyError, TypeError, ValueError:
         raise _invalid('a Decimal needs an integer "scale" in its "parameters"') from None
     if abs(scale) > 2**31:
         raise _invalid("the scale of a Decimal exceeds 32 bits")

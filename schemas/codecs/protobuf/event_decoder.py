@@ -121,7 +121,7 @@ def _is_message(body: bytes, classes: MessageClasses) -> bool:
     """Return whether bytes are a message of a file. Unknown fields are valid, so the first message stands for all."""
     try:
         classes[0,].FromString(body)
-    except (KeyError, DecodeError):
+    except KeyError, DecodeError:
         return False
     return True
 
@@ -157,7 +157,7 @@ def _message_classes(text: str, references: dict[str, str]) -> MessageClasses:
 def _parse_file(name: str, text: str) -> Any:
     try:
         file = FileDescriptorProto.FromString(base64.b64decode(text, validate=True))
-    except (ValueError, DecodeError):
+    except ValueError, DecodeError:
         raise ValueError("it is not a serialized descriptor; the registry must support format=serialized") from None
     file.name = name
     return file

@@ -4,14 +4,12 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable
-from typing import Any, Generic, Protocol, TypeVar
+from typing import Any, Protocol
 from uuid import UUID
 
 from tocsin.schemas.errors import TocsinError, ValidationError
 from tocsin.schemas.state_errors import DependencyError
 from tocsin.schemas.validation.interruptions import raise_if_interrupted
-
-Parsed = TypeVar("Parsed")
 
 SchemaId = int | UUID
 """A schema's numeric id, or its GUID."""
@@ -53,7 +51,7 @@ def is_not_found(error: Exception) -> bool:
     return getattr(error, "error_code", None) in NOT_FOUND
 
 
-class SchemaCache(Generic[Parsed]):
+class SchemaCache[Parsed]:
     """Parsed schemas of one type, by id. Each schema is fetched once.
 
     Parameters

@@ -9,14 +9,14 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Collection
 from fnmatch import fnmatchcase
-from typing import Final, TypeAlias
+from typing import Final
 
 from tocsin.schemas.errors import ValidationError
 from tocsin.schemas.expression import And, Cidr, Expression, In, Not, Or
 from tocsin.schemas.imports.parts import combine, next_depth, unsupported_error
 from tocsin.schemas.values import distinct_values
 
-Part: TypeAlias = Expression | None
+type Part = Expression | None
 """None stands for a part that a pipeline has removed."""
 
 _QUANTIFIERS: Final[dict[str, type[And | Or]]] = {"1": Or, "any": Or, "all": And}

@@ -10,16 +10,16 @@ from __future__ import annotations
 import math
 from bisect import bisect_right
 from collections.abc import Iterable
-from typing import Any, NamedTuple, TypeAlias
+from typing import Any, NamedTuple
 
 from tocsin.schemas.expression import Range
 from tocsin.schemas.functions.texts import prefix_bounds
 from tocsin.schemas.values import Value
 
-Kind: TypeAlias = type[str] | type[float]
+type Kind = type[str] | type[float]
 """The type of an interval's values. ``float`` covers both integers and floats."""
 
-Cut: TypeAlias = tuple[int, Any, int]
+type Cut = tuple[int, Any, int]
 """``(0, value, 0)`` is just before a value and ``(0, value, 1)`` just after it. A leading -1 or 1 means unbounded."""
 
 BEFORE_ALL: Cut = (-1, 0, 0)

@@ -2,14 +2,14 @@
 
 from __future__ import annotations
 
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 from tocsin.schemas.expression import And, Expression, Or
 
 TRUE = And(())
 FALSE = Or(())
 
-Connective: TypeAlias = type[And] | type[Or]
+type Connective = type[And] | type[Or]
 
 NO_PRESENCE = -1
 

@@ -6,7 +6,7 @@ import operator
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from decimal import Decimal
 from ipaddress import IPv4Address, IPv6Address, ip_address
-from typing import Any, TypeAlias, assert_never
+from typing import Any, assert_never
 
 from tocsin.schemas.expression import (
     COUNT,
@@ -74,7 +74,7 @@ from tocsin.schemas.semantics.reference.oracle_keywords import keyword_terms, ke
 from tocsin.schemas.validation.thresholds import to_weight_units
 from tocsin.schemas.values import Value, ValueKey, same_value, score_term, value_key
 
-WeightedValues: TypeAlias = tuple[tuple[Value, float], ...]
+type WeightedValues = tuple[tuple[Value, float], ...]
 """(value, event weight) pairs."""
 
 _TEXT_RELATIONS: dict[str, Callable[[str, str], bool]] = {

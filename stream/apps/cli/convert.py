@@ -5,7 +5,7 @@ from __future__ import annotations
 import sys
 from collections.abc import Iterable, Iterator
 from pathlib import Path
-from typing import TYPE_CHECKING, Annotated, TypeVar
+from typing import TYPE_CHECKING, Annotated
 
 import msgspec
 import typer
@@ -31,8 +31,6 @@ from tocsin.stream.base.common.wording import format_count
 if TYPE_CHECKING:
     from tocsin.schemas.imports.sigma.rule_set import Converted
     from tocsin.schemas.limits import Limits
-
-Item = TypeVar("Item")
 
 
 def convert_sigma(
@@ -144,7 +142,7 @@ def _find_problem(result: Converted, limits: Limits) -> str | None:
     return None
 
 
-def _track(items: Iterable[Item], title: str, total: int) -> Iterator[Item]:
+def _track[Item](items: Iterable[Item], title: str, total: int) -> Iterator[Item]:
     """Yield the items, with a progress bar if stderr is a terminal that stdout does not write to."""
     from rich.progress import Progress
 

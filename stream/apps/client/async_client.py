@@ -8,7 +8,7 @@ from collections.abc import Callable, Coroutine
 from concurrent.futures import ThreadPoolExecutor
 from contextvars import copy_context
 from functools import partial, wraps
-from typing import Any, Concatenate, ParamSpec, Self, TypeVar
+from typing import Any, Concatenate, Self
 from weakref import WeakSet
 
 from tocsin.schemas.records import Notification
@@ -22,11 +22,8 @@ from tocsin.stream.base.config.settings import Settings
 MAX_THREADS = 256
 """Threads start on demand. Calls that wait for a stopped job must leave some for those that do not need it."""
 
-Arguments = ParamSpec("Arguments")
-Result = TypeVar("Result")
 
-
-def _on_thread(
+def _on_thread[**Arguments, Result](
     method: Callable[Concatenate[Client, Arguments], Result],
 ) -> Callable[Concatenate[AsyncClient, Arguments], Coroutine[Any, Any, Result]]:
     """Return a coroutine function that runs a method of the blocking client on a thread."""
@@ -40,7 +37,7 @@ def _on_thread(
     return call
 
 
-def _as_async_stream(
+def _as_async_stream[**Arguments, Result](
     method: Callable[Concatenate[Client, Arguments], Stream[Result]],
 ) -> Callable[Concatenate[AsyncClient, Arguments], AsyncStream[Result]]:
     """Return a function that starts to open a stream of the blocking client, and returns at once."""

@@ -6,7 +6,6 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from pathlib import Path
-from typing import TypeVar
 
 from confluent_kafka import Message
 
@@ -41,8 +40,6 @@ from tocsin.stream.base.config.query_names import alert_topic_of
 from tocsin.stream.base.config.settings import Settings
 from tocsin.stream.kafka import clients
 from tocsin.stream.monitoring.counts.store import AlertCount, MatchCount, alert_counts, match_counts, top_matches
-
-Counts = TypeVar("Counts")
 
 
 class KafkaGateway(Gateway):
@@ -166,7 +163,7 @@ class KafkaGateway(Gateway):
     def replay(self, letters: Sequence[DeadLetter], again: bool) -> Replay:
         return replay(self._connection, letters, again)
 
-    def _counted(self, counts: Counts | None) -> Counts:
+    def _counted[Counts](self, counts: Counts | None) -> Counts:
         if counts is None:
             raise TocsinError(
                 f"there are no match counts in {Path(self._settings.job.checkpoint_dir).absolute()}; start the job, or "

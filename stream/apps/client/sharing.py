@@ -6,18 +6,14 @@ import math
 import threading
 import time
 from collections.abc import Callable
-from typing import Generic, TypeVar
 
 from tocsin.schemas.errors import TocsinError
 from tocsin.stream.base.common import deadline
 
 BROKERS = "the brokers"
 
-Resource = TypeVar("Resource")
-Result = TypeVar("Result")
 
-
-class Lazy(Generic[Resource]):
+class Lazy[Resource]:
     """A resource that is created on first use. Thread-safe. ``awaited`` names it in the error for a timeout.
 
     When ``generation`` changes, the resource is replaced. No thread gets the new one before ``retire`` has ended.
@@ -59,7 +55,7 @@ class Lazy(Generic[Resource]):
             self._created_in = generation
 
 
-class SharedCall(Generic[Result]):
+class SharedCall[Result]:
     """Runs a function for many threads at once.
 
     A result is from a call that began after the thread asked, so it is as recent as that of a call of its own. A

@@ -138,6 +138,6 @@ def match(
 
     # A column function, unlike mapInArrow, keeps watermarks and leaves the other columns in the JVM. If it were
     # deterministic, the optimizer could copy it into a filter on its result and match every event twice.
-    function = sf.arrow_udf(tocsin_match, SPARK_RESULT).asNondeterministic()
+    function = sf.arrow_udf(tocsin_match, SPARK_RESULT).asNondeterministic()  # type: ignore[attr-defined]
     matched = events.select("*", function(texts, times, seeds).alias(_RESULT))
     return matched.select("*", f"{_RESULT}.*").drop(_RESULT)

@@ -6,7 +6,7 @@ import json
 from collections.abc import Callable, Collection, Iterator, Mapping
 from difflib import get_close_matches
 from time import time_ns
-from typing import Any, Final, NamedTuple, TypeVar, get_args
+from typing import Any, Final, NamedTuple, get_args
 
 from tocsin.schemas.alerts import parse_policy
 from tocsin.schemas.codecs.json_event import decode_event
@@ -22,8 +22,6 @@ from tocsin.stream.apps.rules.paths import Report
 EXAMPLE_FIELDS: Final = ("time", "matches", "does_not_match", "sequence")
 STEP_FIELDS: Final = ("at", "event", "alerts")
 STATUSES: Final = get_args(AlertStatus)
-
-Item = TypeVar("Item")
 
 
 class Example(NamedTuple):
@@ -105,7 +103,7 @@ class ExampleReader:
         steps = self._fields.get("sequence")
         return [step.get("at") for step in steps if isinstance(step, dict)] if isinstance(steps, list) else []
 
-    def _each(self, name: str, read: Callable[[Any, Place], Item]) -> Iterator[Item]:
+    def _each[Item](self, name: str, read: Callable[[Any, Place], Item]) -> Iterator[Item]:
         items, place = self._fields.get(name), self._place.at(name)
         if not isinstance(items, list | None):
             self._report(place.error(f'{name} is {describe_value(items)}; use a list, with "- " before each item'))

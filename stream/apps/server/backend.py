@@ -10,7 +10,7 @@ from contextlib import AbstractContextManager
 from contextvars import Context
 from datetime import UTC, datetime
 from functools import partial
-from typing import Annotated, Generic, TypeVar
+from typing import Annotated
 
 from fastapi import Depends, Request
 
@@ -48,10 +48,8 @@ FIRING_SECONDS, FIRING_PAUSE_PER_WORK = 5.0, 4.0
 STATUS_SECONDS = 0.5
 ERROR_SECONDS = 0.5
 
-Result = TypeVar("Result")
 
-
-class Cached(Generic[Result]):
+class Cached[Result]:
     """Reuses a function's result for ``seconds``. Concurrent callers share one call, even one that fails.
 
     The call is free of its caller's deadline, so that an impatient caller cannot spoil the result for the others.

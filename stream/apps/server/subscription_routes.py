@@ -231,7 +231,7 @@ def _record_of(id_: str, body: bytes) -> bytes:
     try:
         fields = _fields_decoder.decode(body)
         given = msgspec.json.decode(fields.get("id", b"null"))
-    except (msgspec.DecodeError, UnicodeDecodeError, RecursionError):
+    except msgspec.DecodeError, UnicodeDecodeError, RecursionError:
         return body  # the subscription's decoder explains what is wrong
     if given not in (None, id_):
         message = f"the body has the id {given!r:.80}, but the URL has {id_!r:.80}; remove it from the body"

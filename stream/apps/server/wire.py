@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from http import HTTPStatus
-from typing import Annotated, Any, TypeVar
+from typing import Annotated, Any
 
 import msgspec
 from fastapi import Depends, Request, Response
@@ -14,8 +14,6 @@ from tocsin.schemas.errors import ValidationError
 from tocsin.stream.base.config.secrets import redact
 
 JSON = "application/json"
-
-Decoded = TypeVar("Decoded")
 
 
 class Error(msgspec.Struct, omit_defaults=True):
@@ -56,7 +54,7 @@ Body = Annotated[bytes, Depends(_read_body)]
 """The raw body. Subscriptions and events must reach the job's decoders unchanged to give the job's results."""
 
 
-def decode_body(decoder: msgspec.json.Decoder[Decoded], body: bytes) -> Decoded:
+def decode_body[Decoded](decoder: msgspec.json.Decoder[Decoded], body: bytes) -> Decoded:
     """Decode a request's body, or raise `ValidationError`."""
     try:
         return decoder.decode(require_shallow(body))

@@ -162,7 +162,7 @@ def read_holder(folder: Path) -> LockHolder | None:
 def _read(path: Path) -> LockHolder | None:
     try:
         return _holder_decoder.decode(path.read_bytes())
-    except (OSError, msgspec.DecodeError):
+    except OSError, msgspec.DecodeError:
         return None
 
 

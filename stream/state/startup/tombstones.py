@@ -127,6 +127,6 @@ def _read_time(folder: Path, published: float) -> float:
     """
     try:
         return _decoder.decode((folder / FILE).read_bytes()).time
-    except (OSError, msgspec.DecodeError):
+    except OSError, msgspec.DecodeError:
         commits = (folder / "progress" / "commits").glob("*")
         return max((commit.stat().st_mtime for commit in commits), default=published)

@@ -94,7 +94,7 @@ def is_json(value: bytes) -> bool:
 
     try:
         json.loads(value.decode(), parse_constant=no_constant)
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return False
     return True
 

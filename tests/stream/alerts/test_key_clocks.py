@@ -64,7 +64,7 @@ class Fleet:
         if is_backlog and rng.random() < 0.5:
             log.restart(now)
         for is_last in [False] * is_backlog * rng.randrange(6) + [True]:
-            end = ends if is_last else list(map(rng.randint, log.committed, ends))
+            end = ends if is_last else list(map(rng.randint, log.committed, ends, strict=True))
             time = BatchTime(self.since, now, log.offsets(), {TOPIC: dict(enumerate(end))})
             log.task = msgspec.structs.replace(log.task, time=time)
             self.since, self.clock = now, now - DEFAULT_GRACE if is_last else self.clock

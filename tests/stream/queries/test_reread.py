@@ -183,7 +183,7 @@ def _daemons() -> set[int]:
     return {daemon.pid for daemon in outermost(named)}
 
 
-def _read(settings: Settings, topic: str, *ranges: tuple[int, int, int]) -> Generator[pa.RecordBatch, None, None]:
+def _read(settings: Settings, topic: str, *ranges: tuple[int, int, int]) -> Generator[pa.RecordBatch]:
     rows = [dict(zip(("partition", "begin", "end"), one, strict=True)) for one in ranges]
     configuration = client_config.reader(settings) | {"auto.offset.reset": "error"}
     yield from read_ranges(configuration, topic, iter([pa.RecordBatch.from_pylist(rows)]))

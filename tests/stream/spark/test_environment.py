@@ -147,7 +147,7 @@ def test_there_is_no_scratch_folder_in_a_cache_that_is_not_writable(monkeypatch,
     assert create_scratch() is None
 
 
-@pytest.mark.parametrize(("version", "jar"), [("4.2.0+amzn.0", "4.2.0-amzn-0"), ("4.2.1", "4.2.1"), ("4.1.4", "4.1.4")])
+@pytest.mark.parametrize(("version", "jar"), [("4.2.0+amzn.0", "4.2.0-amzn-0"), ("4.2.1", "4.2.1"), ("4.3.0", "4.3.0")])
 @pytest.mark.parametrize("has_metadata", [True, False])
 def test_a_clusters_own_pyspark_is_used_with_its_jars(version, jar, has_metadata, monkeypatch, tmp_path):
     (tmp_path / "python" / "pyspark").mkdir(parents=True)

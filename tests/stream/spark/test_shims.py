@@ -1,4 +1,4 @@
-"""Other versions of Spark get a clear message or a substitute, and a missing hook is reported once."""
+"""Other versions of Spark get a clear message, and a missing hook is reported once."""
 
 import re
 from pathlib import Path
@@ -13,17 +13,17 @@ from tocsin.stream.spark import shims
 from tocsin.stream.spark.running_session import CHECKPOINT_MANAGER, open_session
 
 
-@pytest.mark.parametrize("version", ["3.5.10", "4.4.0", "5.0.0.dev1"])
+@pytest.mark.parametrize("version", ["4.1.4", "4.4.0", "5.0.0.dev1"])
 def test_the_job_names_the_versions_that_it_runs_on(version):
-    with pytest.raises(TocsinError, match=rf"Spark 4\.0 to 4\.3, and this is PySpark {version[:3]}.*pip install"):
+    with pytest.raises(TocsinError, match=rf"Spark 4\.2 to 4\.3, and this is PySpark {version[:3]}.*pip install"):
         require_job_version(parse_version(version))
 
 
 def test_dataframes_need_only_a_least_version():
-    for version in ("3.5.0-amzn-1", "5.0.0"):
+    for version in ("4.2.0-amzn-1", "5.0.0"):
         require_dataframe_version(parse_version(version))
-    with pytest.raises(TocsinError, match=r"needs Spark 3\.5 or newer, and this is 3\.4\.4"):
-        require_dataframe_version(parse_version("3.4.4"))
+    with pytest.raises(TocsinError, match=r"needs Spark 4\.2 or newer, and this is 4\.1\.4"):
+        require_dataframe_version(parse_version("4.1.4"))
 
 
 def test_a_missing_hook_is_reported_once(monkeypatch):
@@ -36,28 +36,13 @@ def test_a_missing_hook_is_reported_once(monkeypatch):
     assert "job.max_events_per_batch" in message
 
 
-def test_spark_4_0_collects_garbage_to_delete_the_shuffle_files_of_shards(monkeypatch):
-    monkeypatch.setattr(shims, "installed_version", lambda: (4, 0, 5))
-    assert (shims.shuffle_cleanup(True), shims.shuffle_cleanup(False)) == (
-        {"spark.cleaner.periodicGC.interval": "1min"},
-        {},
-    )
-
-
-def test_the_checkpoint_manager_is_the_one_that_the_jvm_has_whatever_version_it_reports(spark, monkeypatch):
+def test_the_checkpoint_manager_is_chosen_only_if_the_jvm_has_it(spark, monkeypatch):
     found = shims.find_checkpoint_manager()
     assert spark.sparkContext._jvm.java.lang.Class.forName(found).getName() == found
-    monkeypatch.setattr(shims, "installed_version", lambda: (4, 0, 0))
     assert open_session(spark, {}).spark.conf.get(CHECKPOINT_MANAGER) == found
     monkeypatch.setattr(shims, "find_class", lambda _: None)
     monkeypatch.setattr(shims, "_reported_losses", set())
     assert open_session(spark, {}).spark.conf.get(CHECKPOINT_MANAGER, None) is None
-
-
-def test_hashing_sends_each_row_to_its_partition(spark):
-    frame = shims._repartition_by_hash(spark.range(21).selectExpr("int(id % 7) AS target"), 7, "target")
-    rows = frame.selectExpr("target", "spark_partition_id()").collect()
-    assert sorted(map(tuple, rows)) == sorted([(target, target) for target in range(7)] * 3)
 
 
 def test_no_other_module_uses_private_attributes_of_spark():

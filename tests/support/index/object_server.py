@@ -98,7 +98,7 @@ def _await(endpoint: str, process: subprocess.Popen[bytes], log: Path) -> None:
             urllib.request.urlopen(endpoint, timeout=5).close()
         except HTTPError:  # the server is up and rejects the anonymous request
             return
-        except (URLError, OSError):
+        except URLError, OSError:
             assert process.poll() is None, log.read_text()[-2000:]
             assert time.monotonic() < deadline, log.read_text()[-2000:]
             time.sleep(0.1)

@@ -7,7 +7,6 @@ because expansion would turn a maximum of sums into a sum of maxima.
 from __future__ import annotations
 
 from collections.abc import Iterable
-from typing import TypeAlias
 
 from tocsin.index.engines.block.building.predicates.vocabulary import ALWAYS, NEVER
 from tocsin.index.engines.classic.common.clauses import (
@@ -26,7 +25,7 @@ from tocsin.schemas.semantics.logic.normal_form import normalise
 from tocsin.schemas.semantics.logic.scopes import scoped_expression
 from tocsin.schemas.values import score_term
 
-Cnf: TypeAlias = tuple[Clause, ...]
+type Cnf = tuple[Clause, ...]
 """An empty disjunction is false. `ALWAYS` occurs only in disjunctions that also have a literal that scores."""
 
 

@@ -137,7 +137,7 @@ def rules_apply(
             except ConflictError:
                 if attempt == ATTEMPTS:
                     raise
-            except (ValidationError, WaitTimeout):  # the changes were written
+            except ValidationError, WaitTimeout:  # the changes were written
                 _print_changes(plan.changes)
                 raise
     _print_changes(plan.changes)

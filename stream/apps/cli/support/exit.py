@@ -72,7 +72,7 @@ def exit_on_error(failure: Callable[[], int]) -> Iterator[None]:
         raise typer.Exit(INTERRUPTED) from None
     except MemoryError:
         fail("there is not enough memory; free some, or use smaller input", failure())
-    except (typer.Exit, typer.Abort, TyperException):
+    except typer.Exit, typer.Abort, TyperException:
         raise
     except Exception:
         if failure() == FAILURE:

@@ -6,16 +6,13 @@ import asyncio
 import time
 from collections.abc import Callable, Generator
 from concurrent.futures import Future, ThreadPoolExecutor
-from typing import Any, Generic, Self, TypeVar
+from typing import Any, Self
 
 from tocsin.stream.apps.client.reading.reader import POLL_SECONDS
 from tocsin.stream.apps.client.reading.streams import Stream
 
-Item = TypeVar("Item")
-Result = TypeVar("Result")
 
-
-class AsyncStream(Generic[Item]):
+class AsyncStream[Item]:
     """An asynchronous iterator for one task. ``async with`` and ``await`` wait until it has found its start.
 
     One thread opens the blocking stream, fills its buffer, commits and closes, in the order of the calls. Only the
@@ -89,7 +86,7 @@ class AsyncStream(Generic[Item]):
                 break
         return False
 
-    async def _run(self, function: Callable[..., Result], *arguments: object) -> Result:
+    async def _run[Result](self, function: Callable[..., Result], *arguments: object) -> Result:
         self._latest = future = self._thread.submit(function, *arguments)
         return await finish(future)
 
@@ -98,6 +95,6 @@ class AsyncStream(Generic[Item]):
             self._opening.result().close()
 
 
-async def finish(future: Future[Result]) -> Result:
+async def finish[Result](future: Future[Result]) -> Result:
     """Await a thread's work, which goes on if the caller is cancelled."""
     return await asyncio.shield(asyncio.wrap_future(future))

@@ -6,7 +6,7 @@ import contextlib
 import time
 from collections import deque
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from typing import Generic, NamedTuple, Protocol, Self, TypeVar
+from typing import NamedTuple, Protocol, Self
 
 import msgspec
 from confluent_kafka import Message
@@ -19,11 +19,8 @@ from tocsin.stream.apps.client.closeable import Closeable
 from tocsin.stream.apps.client.reading.reader import POLL_SECONDS
 from tocsin.stream.records.messages import headers_of
 
-Item = TypeVar("Item")
-Record = TypeVar("Record", covariant=True)
 
-
-class Reader(Protocol[Record]):
+class Reader[Record](Protocol):
     """The source of a stream's records."""
 
     def read(self, seconds: float) -> Sequence[Record]:
@@ -42,7 +39,7 @@ class StreamOptions(NamedTuple):
     auto_commit: bool
 
 
-class Stream(Closeable, Generic[Item]):
+class Stream[Item](Closeable):
     """An iterator over the new records of a topic, for one thread. Close it, or use it as a context manager.
 
     Parameters
@@ -57,7 +54,7 @@ class Stream(Closeable, Generic[Item]):
         Commits the position of a group. Its argument tells whether the last record that was read is handled too.
     """
 
-    def __init__(
+    def __init__[Record](
         self,
         reader: Reader[Record],
         decode: Callable[[Record], Iterable[Item]],

@@ -13,7 +13,6 @@ from __future__ import annotations
 import random
 import time
 from collections.abc import Callable
-from typing import TypeVar
 
 from tocsin.stream.apps.client.connection import Connection
 from tocsin.stream.apps.client.writing.transaction import Fenced, Transactions
@@ -27,10 +26,8 @@ PATIENCE_SECONDS = 2.0
 
 PAUSE_SECONDS, MAX_PAUSE_SECONDS = 0.05, 2.0
 
-Result = TypeVar("Result")
 
-
-def take_turn(connection: Connection, purpose: str, attempt: Callable[[Transactions], Result]) -> Result:
+def take_turn[Result](connection: Connection, purpose: str, attempt: Callable[[Transactions], Result]) -> Result:
     """Call ``attempt`` with a new holder of the id until it is not fenced, and return its result."""
     end, failures, shortest = time.monotonic() + RETRY_SECONDS, 0, PAUSE_SECONDS
     while True:

@@ -66,7 +66,7 @@ def test_the_locks_pin_every_root_and_name_no_host() -> None:
     assert versions["kafka-clients"] == versions["kafka_2.13"]
 
 
-@pytest.mark.parametrize(("spark", "lock"), [("4.0.0.dev0", "4.0.0"), ("4.1.0+vendor", "4.1.1"), ("4.0.99", "4.0.5")])
+@pytest.mark.parametrize(("spark", "lock"), [("4.2.0.dev0", "4.2.0"), ("4.3.0+vendor", "4.3.0"), ("4.2.99", "4.2.1")])
 def test_each_spark_gets_its_own_connector(spark: str, lock: str) -> None:
     assert jars._connector_lock(parse_version(spark)) == f"connectors/{lock}"
 

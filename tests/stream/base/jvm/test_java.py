@@ -42,19 +42,19 @@ def test_java_on_the_path_is_found(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 def test_java_home_wins(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
-    _fake_java(tmp_path, "21.0.1")
+    _fake_java(tmp_path, "26.0.1")
     monkeypatch.setenv("JAVA_HOME", str(tmp_path))
     assert java.java_executable() == tmp_path / "bin" / "java"
 
 
-@pytest.mark.parametrize("version", [None, "11.0.2", "21.0.1"])
+@pytest.mark.parametrize("version", [None, "21.0.2", "26.0.1"])
 def test_the_java_of_the_virtual_environment_replaces_only_an_unusable_one(monkeypatch, tmp_path, jdk, version):
-    _fake_java(jdk, "17.0.2")
+    _fake_java(jdk, "25.0.3")
     if version:
         _fake_java(tmp_path, version)
     monkeypatch.delenv("JAVA_HOME", raising=False)
     monkeypatch.setenv("PATH", str(tmp_path / "bin"))
-    assert java.java_home() == (tmp_path if version == "21.0.1" else jdk)
+    assert java.java_home() == (tmp_path if version == "26.0.1" else jdk)
 
 
 def test_a_failure_of_the_virtual_environments_java_is_named(monkeypatch, tmp_path, jdk):
@@ -101,7 +101,7 @@ def test_only_conflicting_options_are_removed(monkeypatch: pytest.MonkeyPatch, i
 def test_missing_java_is_reported_with_a_remedy(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
     monkeypatch.delenv("JAVA_HOME", raising=False)
     monkeypatch.setenv("PATH", str(tmp_path))
-    with pytest.raises(TocsinError, match="none was found; install Java 17 or newer"):
+    with pytest.raises(TocsinError, match="none was found; install Java 25 or newer"):
         java.java_executable()
 
 
@@ -117,13 +117,13 @@ def test_java_home_without_java_is_reported(monkeypatch: pytest.MonkeyPatch, tmp
 def test_old_java_is_rejected(monkeypatch: pytest.MonkeyPatch, tmp_path: Path, version: str) -> None:
     _fake_java(tmp_path, version)
     monkeypatch.setenv("JAVA_HOME", str(tmp_path))
-    with pytest.raises(TocsinError, match="but Kafka and Spark need 17"):
+    with pytest.raises(TocsinError, match="but Tocsin needs 25"):
         java.java_executable()
 
 
 @pytest.mark.usefixtures("jdk")
 def test_hanging_java_times_out(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
-    _fake_java(tmp_path, "21.0.1")
+    _fake_java(tmp_path, "26.0.1")
     (tmp_path / "bin" / "java").write_text("#!/bin/sh\nexec sleep 60\n")
     monkeypatch.setenv("JAVA_HOME", str(tmp_path))
     monkeypatch.setattr(java, "ANSWER_SECONDS", 0.2)
@@ -132,7 +132,7 @@ def test_hanging_java_times_out(monkeypatch: pytest.MonkeyPatch, tmp_path: Path)
 
 
 def test_version_output_need_not_be_utf_8(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
-    _fake_java(tmp_path, "21.0.1")
+    _fake_java(tmp_path, "26.0.1")
     with (tmp_path / "bin" / "java").open("a") as script:
         script.write("printf '\\351' >&2\n")
     monkeypatch.setenv("JAVA_HOME", str(tmp_path))

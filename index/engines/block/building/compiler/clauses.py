@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import Any, TypeAlias
+from typing import Any
 
 from tocsin.index.engines.block.building.compiler.mode_scores import ModeReader, ModeScore, Threshold
 from tocsin.index.engines.block.building.compiler.node_reader import SCORING, SILENT, NodeReader
@@ -12,7 +12,7 @@ from tocsin.schemas.expression import Range
 from tocsin.schemas.records import Subscription
 from tocsin.schemas.semantics.logic.scopes import scoped_expression
 
-Clause: TypeAlias = tuple[Test | ModeScore | Threshold, ...]
+type Clause = tuple[Test | ModeScore | Threshold, ...]
 """The conjuncts. In the modes relaxed and threshold, none of them scores, and the score follows them."""
 
 

@@ -8,7 +8,7 @@ does: that would take most of a build's time, and a contradiction evaluates to f
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
-from typing import Any, TypeAlias
+from typing import Any
 
 from tocsin.index.engines.block.building.compiler.counting import can_expand, expand_count
 from tocsin.index.engines.block.building.compiler.leaves import Leaves
@@ -20,7 +20,7 @@ from tocsin.schemas.semantics.logic.flat_elements import flatten_elements
 from tocsin.schemas.semantics.logic.normal_form import can_score, is_empty_range
 from tocsin.schemas.semantics.logic.reduction import reduce_leaf
 
-Polarity: TypeAlias = int
+type Polarity = int
 SCORING, SILENT, NEGATED = range(3)
 """A node is under no NOT, under an even number of them, or under an odd number. Nothing under a NOT scores."""
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import ClassVar, TypeAlias
+from typing import ClassVar
 
 from msgspec import Struct
 
@@ -52,7 +52,7 @@ class Branch(Struct, frozen=True, eq=False, gc=False):
     scores: bool
 
 
-Test: TypeAlias = LiteralNode | NeedleList | Branch
-Node: TypeAlias = Test | Constant
+type Test = LiteralNode | NeedleList | Branch
+type Node = Test | Constant
 
 TRUE, FALSE = LiteralNode(ALWAYS), LiteralNode(NEVER)

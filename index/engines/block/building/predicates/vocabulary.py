@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Sequence
-from typing import TypeAlias
 
 import msgspec
 
@@ -98,9 +97,9 @@ class RangeUnion(msgspec.Struct, frozen=True, gc=False):
     ranges: tuple[int, ...]
 
 
-Predicate: TypeAlias = Everything | Term | OneOf | Outside | MatchesPattern | Present | InRange | RangeUnion
+type Predicate = Everything | Term | OneOf | Outside | MatchesPattern | Present | InRange | RangeUnion
 
-Literal: TypeAlias = int
+type Literal = int
 """predicate << 1 | negated."""
 
 ALWAYS: Literal = 0

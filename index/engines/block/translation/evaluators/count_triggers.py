@@ -39,7 +39,7 @@ def _find_true_at_zero(attributes: Sequence[int], parts: Parts) -> set[int]:
     own = np.flatnonzero(np.isin(terms.tags, attributes)).tolist()
     found.update(int(terms.tags[term]) for term in own if terms.keys[term] == zero)
 
-    cell = np.full(max(len(endpoints.number_attribute), rows.range_ladder.max(initial=0) + 1), -1)
+    cell = np.full(max(len(endpoints.number_attribute), int(rows.range_ladder.max(initial=0)) + 1), -1)
     for axis in np.flatnonzero(np.isin(endpoints.number_attribute, attributes)):
         bounds = endpoints.number_double[endpoints.number_start[axis] : endpoints.number_start[axis + 1]]
         cell[axis] = bounds.searchsorted(0.0, "left") + bounds.searchsorted(0.0, "right")

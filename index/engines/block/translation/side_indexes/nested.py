@@ -139,7 +139,7 @@ def match_in_batches(matcher: NestedMatcher, block: EventBlock) -> Iterator[tupl
         try:
             with budget:
                 found = matcher.match(block if size == block.size else block.part(start, stop), None, MAX_PAIRS)
-        except (TooManyMatches, BudgetExceeded):
+        except TooManyMatches, BudgetExceeded:
             block.columns.clear()
             block.extensions.clear()
             block.field_blocks.clear()

@@ -95,7 +95,7 @@ class Conditions(NamedTuple):
 def _classify_rows(parts: Parts, rows: PredicateArrays, names: list[str]) -> Int32s:
     """Return `_OF_PATH`, `_NOT_PLAIN` or `CHEAP` for each predicate of the nested index."""
     of_names = (_OF_PATH if name == PATH else _NOT_PLAIN if name.startswith("\0") else CHEAP for name in names)
-    kinds = assign_rows(parts, rows, np.array([*of_names, CHEAP], np.int32), parts["pattern_attribute"])  # type: ignore[arg-type]
+    kinds = assign_rows(parts, rows, np.array([*of_names, CHEAP], np.int32), parts["pattern_attribute"])
     first_string = 1 + len(parts["term_tags"]) + len(rows.exists_attribute)
     first_in, members = (
         first_string + len(parts["pattern_attribute"]) + len(parts["needle_attribute"]),

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from functools import cache
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 import numpy as np
 
@@ -20,8 +20,6 @@ MAX_WORDS, MAX_CANDIDATES = 2048, 1 << 14
 
 HEAD_BYTES, _MAX_ATTRIBUTES = 6, 1 << 12
 SEPARATOR_BYTE = ord(SEPARATOR)
-
-Numbers = TypeVar("Numbers", Int, Int64s)
 
 
 @bundle
@@ -93,6 +91,6 @@ class NearScratch(NamedTuple):
         return cls(Words.allocate(MAX_WORDS if count else 0), np.zeros(1, np.int64), np.zeros(count, np.int64))
 
 
-def head_of(attribute: Numbers, width: Numbers, text: Numbers) -> Numbers:
+def head_of[Numbers: (Int, Int64s)](attribute: Numbers, width: Numbers, text: Numbers) -> Numbers:
     """Return the sort key of the first ``width`` bytes of a word, which are packed in ``text``."""
     return (attribute << 3 | width) << 8 * HEAD_BYTES | text

@@ -141,7 +141,7 @@ def _below(path: str | None, quoted_name: bytes) -> str | None:
         return None
     try:
         name = _decode_name(quoted_name)
-    except (msgspec.DecodeError, UnicodeDecodeError):
+    except msgspec.DecodeError, UnicodeDecodeError:
         return None
     return path[len(name) + 1 :] if f"{path}.".startswith(f"{name}.") else None
 

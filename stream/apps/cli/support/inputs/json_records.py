@@ -187,7 +187,7 @@ class _OpenValue:
 def _is_json(text: bytes) -> bool:
     try:
         _skip_value(text)
-    except (ValueError, RecursionError, msgspec.DecodeError):
+    except ValueError, RecursionError, msgspec.DecodeError:
         return False
     return True
 

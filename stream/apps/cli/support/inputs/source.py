@@ -187,7 +187,7 @@ def _check_encoding(name: str) -> str:
     try:
         "a".encode(name)  # unlike the lookup, this rejects codecs such as base64
         return codecs.lookup(name).name
-    except (LookupError, ValueError):
+    except LookupError, ValueError:
         raise UsageError(f"--encoding {name!r:.40} is unknown; pass a name such as cp1252 or shift_jis") from None
 
 

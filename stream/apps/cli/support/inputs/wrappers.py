@@ -81,7 +81,7 @@ def _largest_array(text: bytes) -> str:
 def _decode(value: bytes) -> dict[str, Any] | None:
     try:
         fields = msgspec.json.decode(value)
-    except (msgspec.DecodeError, UnicodeDecodeError, RecursionError):
+    except msgspec.DecodeError, UnicodeDecodeError, RecursionError:
         return None
     return fields if isinstance(fields, dict) else None
 
