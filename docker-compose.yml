@@ -3,7 +3,7 @@
 
 services:
   broker:
-    image: apache/kafka:4.1.1
+    image: apache/kafka:4.4.0
     ports:
       - "127.0.0.1:9094:9094"
     environment:

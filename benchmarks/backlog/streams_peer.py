@@ -12,12 +12,13 @@ from typing import Any
 import msgspec
 
 from benchmarks.formats.encodings import avro_schema, protobuf_files
-from benchmarks.support.java_peers import event_ruler_jars, peer_java
+from benchmarks.support.java_peers import event_ruler_jars
 from benchmarks.workloads.change_events import encode_json
 from tocsin.schemas.errors import TocsinError
 from tocsin.stream.base.config.query_names import EVENTS, group_of
 from tocsin.stream.base.config.settings import Settings
 from tocsin.stream.base.jvm import jars
+from tocsin.stream.base.jvm.java import java_executable
 
 MAIN_CLASS = "StreamsPeer"
 
@@ -26,24 +27,24 @@ JVM_OPTIONS = ("-XX:+UseParallelGC", "-Xms1g", "-Xmx1g", *HUGE_PAGES)
 """The fastest of the settings that were tried. The largest heap is that of the job's JVM."""
 
 KAFKA_STREAMS = jars.Jar(
-    "org.apache.kafka", "kafka-streams", "4.1.1", "e554318dbc2b07461f714be32bb324744ba993eb7a49f938792beff577d7044b"
+    "org.apache.kafka", "kafka-streams", "4.4.0", "6e06548a119adf213121ad2e4fefff6ab4263875b4f761425ace8ea4f5ba04a6"
 )
 DECODERS = [
     jars.Jar("org.apache.avro", "avro", "1.12.2", "6522e2a146b859ad158bb024dcc3b0bc826680794a2523b0881dafcbd59ce2df"),
     jars.Jar(
         "com.google.protobuf",
         "protobuf-java",
-        "4.36.2",
-        "0773e72eaf375e1285df330575bfec5bda5da674d544d0e142a17f89c8f754da",
+        "4.37.1",
+        "fd095d0dfc1823c6278def082433c7d644def7518d81f033f13592b1e3c143b3",
     ),
     jars.Jar(
         "com.google.protobuf",
         "protobuf-java-util",
-        "4.36.2",
-        "b67a109066cf06f60bb447a6cbcc6709b94d1a5a41ced84330d68e8023e8e0c5",
+        "4.37.1",
+        "f4eea8f1114a8742b8b6c45c3c1dbd0cf2aab22dd38738374a45bc13b8eb1ce8",
     ),
     jars.Jar(
-        "com.google.code.gson", "gson", "2.13.2", "dd0ce1b55a3ed2080cb70f9c655850cda86c206862310009dcb5e5c95265a5e0"
+        "com.google.code.gson", "gson", "2.15.0", "96d3dd843dc2911de01cdabcd50064cb9e860353102a0a78c96fd833d396fc7d"
     ),
 ]
 
@@ -62,7 +63,7 @@ def peer_command(subscriptions: Mapping[str, bytes], settings: Settings, folder:
     class_path = os.pathsep.join(
         map(str, [folder, *jars._fetch([KAFKA_STREAMS, *DECODERS], None), *event_ruler_jars(), *clients])
     )
-    java, source = peer_java(), Path(__file__).with_name(f"{MAIN_CLASS}.java")
+    java, source = str(java_executable()), Path(__file__).with_name(f"{MAIN_CLASS}.java")
     compiler = [java, "-m", "jdk.compiler/com.sun.tools.javac.Main", "-cp", class_path, "-d", str(folder)]
     compiler += [str(source), str(source.with_name("EventText.java"))]
     if subprocess.run(compiler, check=False).returncode:

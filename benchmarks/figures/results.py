@@ -19,7 +19,6 @@ from benchmarks.backlog.trial import Row as JobRow
 from benchmarks.bulk_load.report import Outcome
 from benchmarks.churn.run import Row as ChurnRow
 from benchmarks.dataframes.run import Row as FrameRow
-from benchmarks.support.java_peers import peer_java
 from benchmarks.support.releases import ROOT
 from benchmarks.support.results import RESULTS, read_json
 from benchmarks.support.timing import processor
@@ -87,7 +86,7 @@ def describe_setting(scale: float) -> Setting:
     memory = psutil.virtual_memory().total / 2**30
     java, peers = (
         subprocess.check_output([one, "--version"], text=True).split()[1]
-        for one in (str(java_executable()), peer_java())
+        for one in (str(java_executable()), str(java_executable()))
     )
     digest = hashlib.sha256()
     for file in sorted(file for top in ("schemas", "index", "stream") for file in (ROOT / top).rglob("*.py")):

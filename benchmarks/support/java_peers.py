@@ -2,16 +2,9 @@
 
 from __future__ import annotations
 
-import os
-import shutil
 from pathlib import Path
 
-from tocsin.schemas.errors import TocsinError
 from tocsin.stream.base.jvm import jars
-from tocsin.stream.base.jvm.java import java_executable
-
-JDK_VARIABLE = "BENCH_JAVA_HOME"
-"""Names a JDK for the peers alone, so that the job can run on another."""
 
 EVENT_RULER = [
     jars.Jar(
@@ -27,14 +20,6 @@ EVENT_RULER = [
         "4242e2335299026524d331355a6cd75abdc38c8fed4402f25b5c7ce9d7668cc1",
     ),
 ]
-
-
-def peer_java() -> str:
-    """Return the Java that runs the peers."""
-    java = str(Path(os.environ[JDK_VARIABLE], "bin", "java") if JDK_VARIABLE in os.environ else java_executable())
-    if shutil.which(java) is None:
-        raise TocsinError(f"{java} does not exist; point {JDK_VARIABLE} at a JDK")
-    return java
 
 
 def event_ruler_jars() -> list[Path]:

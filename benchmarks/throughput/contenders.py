@@ -14,7 +14,6 @@ then answers each command on its standard input with one line of JSON:
 
 from __future__ import annotations
 
-import re
 import shutil
 import subprocess
 from collections.abc import Iterator, Mapping
@@ -32,11 +31,11 @@ from benchmarks.support.contender_process import (
     start_module,
     start_program,
 )
-from benchmarks.support.java_peers import JDK_VARIABLE, peer_java
 from benchmarks.support.releases import ROOT
 from benchmarks.support.samples import SLOW_SECONDS
 from benchmarks.throughput.workloads import Peer, Workload
 from tocsin.schemas.errors import TocsinError
+from tocsin.stream.base.jvm.java import java_executable
 
 HERE = Path(__file__).parent
 JVM_OPTIONS = ("--add-modules=jdk.incubator.vector", "-XX:+UseParallelGC", "-Xms3g", "-Xmx3g", "-XX:+AlwaysPreTouch")
@@ -134,11 +133,10 @@ def _rust_command(name: Peer) -> list[str]:
 
 
 def _java_command(name: Peer) -> list[str]:
-    java = peer_java()
+    java = str(java_executable())
     modules = subprocess.run([java, "--list-modules"], capture_output=True, text=True, check=False).stdout
-    compiler = re.search(r"jdk\.compiler@(\d+)", modules)
-    if compiler is None or int(compiler[1]) < 21:
-        raise TocsinError(f"{name} needs a JDK 21 or newer; point {JDK_VARIABLE} at one, or pass --no-peers")
+    if "jdk.compiler" not in modules:
+        raise TocsinError(f"{name} needs a JDK; point JAVA_HOME at one, or pass --no-peers")
     class_path = ROOT / "build" / "peers.classpath"
     pom = HERE / "peers" / "pom.xml"
     if not class_path.exists() or class_path.stat().st_mtime < pom.stat().st_mtime:

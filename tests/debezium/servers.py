@@ -16,9 +16,9 @@ from tocsin.stream.base.jvm import jars
 from tocsin.stream.base.jvm.java import java_executable
 
 ROOTS = (
-    "org.apache.kafka:connect-runtime:4.3.1",
-    "io.debezium:debezium-connector-postgres:3.7.1.Final!",
-    "org.apache.logging.log4j:log4j-slf4j-impl:2.24.3!",
+    "org.apache.kafka:connect-runtime:4.4.0",
+    "io.debezium:debezium-connector-postgres:3.8.0.Final!",
+    "org.apache.logging.log4j:log4j-slf4j-impl:2.26.1!",
 )
 LOCK = str(Path(__file__).with_name("connect"))
 HOST = "127.0.0.1"

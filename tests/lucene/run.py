@@ -20,14 +20,14 @@ from tocsin.stream.base.jvm import jars
 from tocsin.stream.base.jvm.java import java_executable
 
 CHECKSUMS = {
-    "analysis-common": "8dfda34e75bc53906a611bae1b5870b38fd5aa3779a390565da40aa71e98d5d9",
-    "core": "cb7a9b121bce4ce054ab690ab43ac13ee11ae516d6cef67650130066beee7c9b",
-    "memory": "3ed0343383ae05a27adba87a841856a7c4ff230ae6d3c388d21e49e03c0524de",
-    "monitor": "7d5b948b1cf77c3f50ecbdaaa86047b2f68cf7b3e21e68e1eaab62e7b7c6a704",
-    "queries": "b3787d26fcadf362f3be77aa4da42ad41e1cf5bf49f040eee731ea95d28acd5a",
-    "queryparser": "63e3f7d0cd7a08975d0cba31d2898de7fa00dc9f3677e37820f4413824538898",
+    "analysis-common": "124bddea3fa0683d3e174552fba5fcf0f24a2f57f1ccf6957010d010d246db8b",
+    "core": "9d70afe194568ca0328b7f762e64eb8094a5e5a76ea3a30b7182f0e7d5f0dd35",
+    "memory": "ea77d0b2eb0b3e1f7fa04f2fbe671f5af3ae836cc40320411e195bdc9421f17b",
+    "monitor": "37e4e1f5594ee99a160c2d29339900f94c7c2c9451473b4338b9b7d3428abb2a",
+    "queries": "c0c5891b390759a0cf503c7864e6eb4d8447cc8df20806a4254bfdf3d2f43a91",
+    "queryparser": "b4b57bc3d56c5a1ccc674f55a16086c37700eb151fa749b45887e391ec0f26f9",
 }
-JARS = [jars.Jar("org.apache.lucene", f"lucene-{name}", "9.11.1", checksum) for name, checksum in CHECKSUMS.items()]
+JARS = [jars.Jar("org.apache.lucene", f"lucene-{name}", "10.3.0", checksum) for name, checksum in CHECKSUMS.items()]
 
 REASONS = {
     "fuzzy matching": "fuzziness",

@@ -17,9 +17,8 @@ from benchmarks.support.command import parser
 from benchmarks.support.command import run as run_command
 from benchmarks.support.releases import ROOT
 from tests.support.environments import Environment, report
-from tocsin.stream.base.jvm.spark_versions import JOB_VERSIONS, parse_version
 
-VERSIONS = ("3.5.0", "3.5.10", "4.0.0", "4.0.5", "4.1.0", "4.1.4", "4.2.0", "4.2.1", "4.3.0")
+VERSIONS = ("4.2.0", "4.2.1", "4.3.0")
 
 DATAFRAMES = ("tests/stream/apps/dataframes/test_match.py", "tests/stream/apps/dataframes/test_value_table.py")
 KILLS = "tests/spark_versions/kills.py"
@@ -39,17 +38,13 @@ ON_THE_LOCKED_SPARK = {
 }
 
 
-def has_job(version: str) -> bool:
-    return parse_version(version)[:2] in JOB_VERSIONS
-
-
 def install(version: str) -> Environment:
-    """Return an environment with this PySpark, and with the skinny distribution if the job does not run on it."""
+    """Return an environment with this PySpark."""
     environment = Environment(ROOT / "build" / "spark" / version)
     if not (installed := environment.folder / "installed").exists():
         environment.create(sys.executable)
         environment.install(f"pyspark=={version}")
-        environment.install("--no-deps", "--editable", ROOT if has_job(version) else ROOT / "skinny")
+        environment.install("--no-deps", "--editable", ROOT)
         own = Path(sysconfig.get_path("purelib", vars={"base": str(environment.folder)}))
         (own / "borrowed.pth").write_text(sysconfig.get_path("purelib"))
         installed.touch()
@@ -73,10 +68,9 @@ def main() -> int:
             continue
         environment = install(version)
         if not options.only_job:
-            embedded = (*DATAFRAMES, *EMBEDDING) if has_job(version) else DATAFRAMES
+            embedded = (*DATAFRAMES, *EMBEDDING)
             results[f"tocsin.spark on Spark {version}"] = passes(environment, *embedded, TOCSIN_TEST_SESSION="plain")
-        if has_job(version):
-            results[f"the job on Spark {version}"] = passes(environment, *JOB)
+        results[f"the job on Spark {version}"] = passes(environment, *JOB)
     return report(results)
 
 

@@ -3,19 +3,16 @@
 Command: ``python -m tests.version_ranges.run [lowest | newest | exchange ...] [-- PYTEST OPTIONS]``;
 ``make version-ranges``.
 
-The newest end also runs all tests of codecs, values and limits, which depend most on Python and the libraries.
+The newest end also runs all tests of codecs, values and limits, which depend most on the libraries.
 
-Each end keeps its packages, its kernels and its index in ``build/ranges``. Its Python is taken from ``PATH``, or else
-installed from conda-forge with micromamba.
+Each end keeps its packages, its kernels and its index in ``build/ranges``.
 """
 
 from __future__ import annotations
 
 import shutil
-import subprocess
 import sys
 import tomllib
-from pathlib import Path
 
 from benchmarks.support.command import parser
 from benchmarks.support.command import run as run_command
@@ -24,8 +21,7 @@ from tests.support.environments import Environment, report
 from tocsin.schemas.errors import TocsinError
 
 LOWEST, NEWEST, EXCHANGE = "lowest", "newest", "exchange"
-PYTHONS = {LOWEST: "3.11.4", NEWEST: "3.14"}
-"""3.11.4 is the last Python with the fault of ``tests/test_patterns.py``. PyStemmer has no wheel for 3.15."""
+ENDS = LOWEST, NEWEST
 
 BEYOND_CORE = (
     "tests/schemas/codecs/test_*.py",
@@ -43,36 +39,12 @@ FOLDER = ROOT / "build" / "ranges"
 EXTRAS = ("demo", "protobuf", "serve", "sigma-windows", "stem")
 TOOLS = ("hypothesis", "polars", "psutil", "pytest", "pytest-xdist", "setuptools", "trustme")
 
-RAISED_FLOORS = {"pyyaml>=6.0.2": "pyyaml>=6.0.3"}
-"""pySigma requires more than Tocsin does."""
-
 
 def floors() -> list[str]:
     """Return a pin for each lower bound. A resolver would rather raise a floor than lower an indirect dependency."""
     project = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]
     ranges = project["dependencies"] + [one for extra in EXTRAS for one in project["optional-dependencies"][extra]]
-    bounded = (RAISED_FLOORS.get(one, one) for one in ranges if ">=" in one)
-    return [one.partition(",<")[0].replace(">=", "==") for one in bounded]
-
-
-def has_version(python: str | Path, version: str) -> bool:
-    """Run the interpreter, because a name on ``PATH`` may be a shim with none behind it."""
-    if shutil.which(python) is None:
-        return False
-    answer = subprocess.run([python, "-V"], capture_output=True, text=True, check=False).stdout
-    return f"{answer.strip()}.".startswith(f"Python {version}.")
-
-
-def find_python(version: str) -> str | Path:
-    name, own = "python" + ".".join(version.split(".")[:2]), FOLDER / f"python{version}"
-    if has_version(name, version):
-        return name
-    if not own.exists():
-        if shutil.which("micromamba") is None:
-            raise TocsinError(f"Python {version} is not on PATH; install it, or install micromamba")
-        channel = ("--override-channels", "--channel", "conda-forge")
-        subprocess.run(["micromamba", "create", "-yq", "--prefix", own, *channel, f"python={version}"], check=True)
-    return own / "bin" / "python"
+    return [one.partition(",<")[0].replace(">=", "==") for one in ranges if ">=" in one]
 
 
 def environment_of(end: str) -> Environment:
@@ -90,8 +62,8 @@ def choose_paths(end: str, options: list[str]) -> list[str]:
 def passes_tests(end: str, options: list[str]) -> bool:
     """Install one end, compile its kernels, write its index, and run the tests."""
     environment, index = environment_of(end), FOLDER / end / "index"
-    if not has_version(environment.python, PYTHONS[end]):
-        environment.create(find_python(PYTHONS[end]))
+    if not environment.python.exists():
+        environment.create(sys.executable)
     pins = floors() if end == LOWEST else []
     environment.install("--upgrade", "--editable", f".[{','.join(EXTRAS)}]", *TOOLS, *pins)
     shutil.rmtree(index, ignore_errors=True)
@@ -105,7 +77,7 @@ def passes_tests(end: str, options: list[str]) -> bool:
 
 
 def opens_index(reader: str, writer: str) -> bool:
-    if not all((FOLDER / end / "index").exists() for end in PYTHONS):
+    if not all((FOLDER / end / "index").exists() for end in ENDS):
         raise TocsinError(f"each end must have written its index; run {LOWEST} and {NEWEST} first")
     tests, index = "tests/version_ranges/exchange.py", str(FOLDER / writer / "index")
     return environment_of(reader).succeeds("-m", "pytest", tests, TOCSIN_TEST_INDEX=index)
@@ -120,8 +92,8 @@ def main() -> int:
     if unknown := set(chosen) - set(steps):
         cli.error(f"unknown step {min(unknown)!r}; choose from {', '.join(steps)}")
     results = {}
-    for end in filter(chosen.__contains__, PYTHONS):
-        results[f"the tests with the {end} versions, on Python {PYTHONS[end]}"] = passes_tests(end, options)
+    for end in filter(chosen.__contains__, ENDS):
+        results[f"the tests with the {end} versions"] = passes_tests(end, options)
     if EXCHANGE in chosen:
         for reader, writer in ((LOWEST, NEWEST), (NEWEST, LOWEST)):
             results[f"the {reader} versions open an index of the {writer}"] = opens_index(reader, writer)

@@ -95,9 +95,7 @@ class Model:
             else:
                 after[size], whole[size] = after[size - 1] * after[1] / size, whole[size - 1] / size
         scaled = self.sizes / whole
-        shifted = np.array(
-            [np.pad(scaled[depth:], (0, depth)) for depth in range(longest + 1)]
-        )
+        shifted = np.array([np.pad(scaled[depth:], (0, depth)) for depth in range(longest + 1)])
         return np.asarray(shifted @ after, np.float64)
 
     def _count_occupied(self, groups: Iterable[tuple[int, int]]) -> float:

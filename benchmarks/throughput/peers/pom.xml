@@ -9,7 +9,6 @@
       <artifactId>event-ruler</artifactId>
       <version>2.1.0</version>
     </dependency>
-    <!-- Lucene 10 needs Java 21 or newer. -->
     <dependency>
       <groupId>org.apache.lucene</groupId>
       <artifactId>lucene-monitor</artifactId>

@@ -27,9 +27,9 @@ from tocsin.stream.base.config.job_log import log_warning
 from tocsin.stream.base.jvm.spark_versions import Version, format_version, installed_version, require_job_version
 
 BROKER_ROOTS = (
-    "org.apache.kafka:kafka_2.13:4.1.1",
+    "org.apache.kafka:kafka_2.13:4.4.0",
     # Kafka logs through SLF4J but ships no binding. "!" keeps this artifact from managing Kafka's dependency versions.
-    "org.apache.logging.log4j:log4j-slf4j-impl:2.24.3!",
+    "org.apache.logging.log4j:log4j-slf4j-impl:2.26.1!",
 )
 CONNECTOR = "org.apache.spark:spark-sql-kafka-0-10_2.13"
 CONNECTOR_VERSIONS = ((4, 2, 0), (4, 2, 1), (4, 3, 0))

@@ -1,4 +1,3 @@
-import com.fasterxml.jackson.databind.ObjectMapper;
 import java.time.Duration;
 import java.util.List;
 import java.util.Map;
@@ -8,6 +7,7 @@ import org.apache.kafka.clients.producer.KafkaProducer;
 import org.apache.kafka.clients.producer.ProducerRecord;
 import org.apache.kafka.common.serialization.StringDeserializer;
 import org.apache.kafka.common.serialization.StringSerializer;
+import tools.jackson.databind.ObjectMapper;
 
 /** Subscribes, publishes and listens with Apache Kafka's Java client. See docs/languages.md. */
 public class Example {
@@ -16,7 +16,7 @@ public class Example {
     private static final String EVENTS = "tocsin.events";
     private static final String NOTIFICATIONS = "tocsin.notifications";
 
-    public static void main(String[] args) throws Exception {
+    static void main(String[] args) throws Exception {
         System.setProperty("org.slf4j.simpleLogger.defaultLogLevel", "warn");
         if (args.length == 3 && args[0].equals("subscribe")) {
             send(SUBSCRIPTIONS, args[1], new ObjectMapper().writeValueAsString(Map.of("filter", args[2])));
@@ -52,7 +52,7 @@ public class Example {
             consumer.subscribe(List.of(NOTIFICATIONS));
             while (true) {
                 for (var record : consumer.poll(Duration.ofSeconds(1))) {
-                    System.out.println(record.value());
+                    IO.println(record.value());
                 }
             }
         }
