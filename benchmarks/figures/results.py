@@ -84,17 +84,14 @@ def describe_setting(scale: float) -> Setting:
     model = re.search(r"^model name\s*: (.+)$", cpu_info.read_text() if cpu_info.exists() else "", re.MULTILINE)
     name = model[1] if model else platform.machine()
     memory = psutil.virtual_memory().total / 2**30
-    java, peers = (
-        subprocess.check_output([one, "--version"], text=True).split()[1]
-        for one in (str(java_executable()), str(java_executable()))
-    )
+    java = subprocess.check_output([java_executable(), "--version"], text=True).split()[1]
     digest = hashlib.sha256()
     for file in sorted(file for top in ("schemas", "index", "stream") for file in (ROOT / top).rglob("*.py")):
         digest.update(file.read_bytes())
     return Setting(
         hardware=f"{psutil.cpu_count()} cores, {name} ({processor()}), {memory:.0f} GiB of memory",
         software=f"Tocsin {VERSION}, Python {platform.python_version()}, Numba {version('numba')}, "
-        f"Spark {version('pyspark')}, Java {java}; Java {peers} for the peers",
+        f"Spark {version('pyspark')}, Java {java}",
         sources=digest.hexdigest()[:16],
         scale=scale,
     )

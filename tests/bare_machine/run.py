@@ -1,4 +1,4 @@
-"""Runs ``make demo`` and ``make test`` in a minimal Debian 12 that has ``make`` and Python, but no venv and no Java.
+"""Runs ``make demo`` and ``make test`` in a minimal Debian that has ``make`` and Python, but no venv and no Java.
 
 Command: ``python -m tests.bare_machine.run``; ``make bare-test``. It needs root and debootstrap.
 
@@ -40,7 +40,7 @@ def create_root() -> None:
     """Install Debian, and copy the working tree's files without anything that git ignores."""
     shutil.rmtree(FOLDER, ignore_errors=True)
     FOLDER.mkdir(parents=True)
-    subprocess.run(["debootstrap", "--variant=minbase", "--include=make,python3", "bookworm", FOLDER], check=True)
+    subprocess.run(["debootstrap", "--variant=minbase", "--include=make,python3.15", "testing", FOLDER], check=True)
     shutil.copy("/etc/hosts", FOLDER / "etc")
     listing = subprocess.check_output(["git", "ls-files", "-z", "--cached", "--others", "--exclude-standard"], cwd=ROOT)
     for name in os.fsdecode(listing).split("\0")[:-1]:
@@ -78,7 +78,7 @@ def main() -> int:
         raise TocsinError("this needs root and debootstrap (apt-get install debootstrap)")
     create_root()
     variables = share_network_settings()
-    is_bare = "! command -v java && ! python3 -c 'import ensurepip' 2>/dev/null && dpkg-query --show python3.11"
+    is_bare = "! command -v java && ! python3.15 -c 'import ensurepip' 2>/dev/null && dpkg-query --show python3.15"
     results = {"the root has Python, but no Java and no venv": succeeds(variables, "sh", "-c", is_bare)}
     for target in TARGETS:
         started = time.monotonic()

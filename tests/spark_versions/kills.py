@@ -40,7 +40,6 @@ def test_on_an_older_broker(tmp_path, monkeypatch):
 
 
 def test_scheduled_runs_after_unfinished_micro_batches_and_a_new_partition(broker, tmp_path):
-    """Spark's replay fails before 4.1.4 (SPARK-57438), and with a new partition before 4.0.5 (SPARK-53560)."""
     job = JobUnderTest(broker.bootstrap_servers, Topics(), tmp_path)
     job.process.command.append("--available-now")
     ensure_topics(job.settings)

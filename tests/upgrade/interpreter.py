@@ -1,0 +1,44 @@
+"""The Python that a release ran on, so that a test of an upgrade also changes Python, Spark and the libraries."""
+
+import shutil
+import subprocess
+import sys
+from functools import cache
+
+from benchmarks.support.releases import RELEASED_COMMITS, ROOT
+from tests.support.environments import Environment
+from tocsin.schemas.errors import TocsinError
+
+LAST_ON_OLD_PYTHON = "1f5c5dc1"
+OLD_PYTHON = "3.11"
+FOLDER = ROOT / "build" / "releases"
+
+
+def find_interpreter(commit):
+    commits = list(RELEASED_COMMITS)
+    return _install_old_packages() if commits.index(commit) <= commits.index(LAST_ON_OLD_PYTHON) else sys.executable
+
+
+@cache
+def _install_old_packages():
+    environment = Environment(FOLDER / "venv")
+    if not environment.python.exists():
+        environment.create(_find_old_python())
+    lock = environment.folder / "requirements.lock"
+    lock.write_bytes(subprocess.check_output(["git", "show", f"{LAST_ON_OLD_PYTHON}:requirements.lock"], cwd=ROOT))
+    environment.install("--requirements", lock)
+    return str(environment.python)
+
+
+def _find_old_python():
+    """Run the interpreter, because a name on ``PATH`` may be a shim with none behind it."""
+    name = f"python{OLD_PYTHON}"
+    if shutil.which(name) and subprocess.run([name, "-V"], capture_output=True, check=False).returncode == 0:
+        return name
+    if shutil.which("micromamba") is None:
+        raise TocsinError(f"Python {OLD_PYTHON} is not on PATH; install it, or install micromamba")
+    channel = ("--override-channels", "--channel", "conda-forge")
+    subprocess.run(
+        ["micromamba", "create", "-yq", "--prefix", FOLDER / name, *channel, f"python={OLD_PYTHON}"], check=True
+    )
+    return FOLDER / name / "bin" / "python"
