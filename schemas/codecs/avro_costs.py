@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any, Final
 
-from tocsin.schemas.codecs.avro_parsing import SYMBOLS, full_name, normalize_schema
+from tocsin.schemas.codecs.avro_parsing import EMPTY, SYMBOLS, full_name, normalize_schema
 
 MAX_NAME_LENGTH: Final = 1_000
 """Of a name or a namespace. A namespace is copied for each type in it."""
@@ -68,7 +68,7 @@ class _Surplus:
         if kind == "record":
             surplus = self._measure_record(schema, depth)
         else:
-            has_bytes = kind != "null" and schema.get("size") != 0
+            has_bytes = kind != "null" and EMPTY not in schema
             longest = max(map(len, schema.get(SYMBOLS, ())), default=0)
             surplus = 1 + longest // CHARACTERS_PER_VALUE - VALUES_PER_BYTE * has_bytes
         if "name" in schema:

@@ -14,6 +14,9 @@ from typing import Any, Final
 SYMBOLS: Final = "tocsin.symbols"
 """The property with an enum's real symbols. fastavro parses only ASCII ones, so they are put back after parsing."""
 
+EMPTY: Final = "tocsin.empty"
+"""Marks a ``fixed`` of size 0. fastavro parses only positive sizes, so that size is put back after parsing."""
+
 _PRIMITIVES: Final = ("null", "boolean", "int", "long", "float", "double", "bytes", "string")
 _NAMED: Final = ("record", "error", "enum", "fixed")
 _CONTAINERS: Final = {"array": "items", "map": "values"}
@@ -99,7 +102,8 @@ class _Resolver:
             symbols = _symbols(given)
             return written | {"symbols": [f"S{number}" for number in range(len(symbols))], SYMBOLS: symbols}
         if given["type"] == "fixed":
-            return written
+            is_empty = type(given.get("size")) is int and given["size"] == 0
+            return written | {"size": 1, EMPTY: True} if is_empty else written
         namespace = name.rpartition(".")[0]
         fields = [
             {"name": _text(field, "name"), "type": self.rewrite(field.get("type"), namespace)}

@@ -163,8 +163,6 @@ def compile_schema(
                 converters.append(Converter(found, _UNDERLYING[kind], convert))
         elif kind in (FLOAT, BYTES, FIXED):
             kind = UNSUPPORTED  # the schema was parsed without conversions
-        if kind == FIXED and type(found["size"]) is not int:
-            kind = UNSUPPORTED  # fastavro parses any size, and fails when it reads a value
         children = _children(kind, found)
         name = -1
         if adds_types and (not types if kind == UNION else "name" in found):

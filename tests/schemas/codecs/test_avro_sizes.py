@@ -3,7 +3,6 @@
 import json
 from io import BytesIO
 
-import fastavro
 import pytest
 
 from tests.support.schemas.avro_records import body, record_of, rejection_of
@@ -42,17 +41,11 @@ def test_an_array_cannot_claim_any_number_of_items(schema, end):
     assert rejection_of(AvroEventDecoder(schema).decode, b"\2" + body("long", 200_000) + end)[0] == "event.avro"
 
 
-def test_a_fixed_of_size_0_is_an_item_without_bytes_unless_fastavro_refuses_it():
+def test_a_fixed_of_size_0_is_an_item_without_bytes():
     schema = holder_of({"type": "fixed", "name": "Empty", "size": 0})
-    try:
-        fastavro.parse_schema(schema)
-    except fastavro.schema.SchemaParseException:  # as in 1.16
-        with pytest.raises(TocsinError, match="invalid Avro schema: fixed size must be a positive integer"):
-            AvroEventDecoder(schema)
-    else:
-        decode = AvroEventDecoder(schema, adds_types=True).decode
-        assert len(json.loads(encode_record(decode(b"\2\6\0")))["items"]) == 3
-        assert rejection_of(decode, b"\2" + body("long", 200_000) + b"\0")[0] == "event.avro"
+    decode = AvroEventDecoder(schema, adds_types=True).decode
+    assert len(json.loads(encode_record(decode(b"\2\6\0")))["items"]) == 3
+    assert rejection_of(decode, b"\2" + body("long", 200_000) + b"\0")[0] == "event.avro"
 
 
 def doubled(levels):

@@ -12,12 +12,12 @@ import pytest
 from tests.fuzz.draw_avro import avro_bytes, avro_long
 from tests.fuzz.transcoding import compare
 from tests.support.schemas.avro_records import record_of
-from tests.support.stream.binary_decodings import plain
+from tests.support.stream.binary_decodings import event_of, plain
 from tests.support.stream.worker_records import batch_of
 from tests.support.stream.worker_tasks import letters, matched, run, task_for
 from tocsin.index.events.decoding.avro_program import Converter
 from tocsin.index.events.projection import EVERYTHING, Projection
-from tocsin.schemas.errors import ValidationError
+from tocsin.schemas.errors import TocsinError, ValidationError
 from tocsin.stream.base.config.settings import load_settings
 from tocsin.stream.records.encoding import Encoding
 from tocsin.stream.state.startup.config_checks import notification_encoding
@@ -121,11 +121,16 @@ def test_a_block_keeps_no_documents_of_slow_events():
 
 
 @pytest.mark.parametrize("size", ["4", 4.0, [4], None])
-def test_a_fixed_whose_size_is_no_integer_gives_a_dead_letter(tmp_path, size):
+def test_a_fixed_whose_size_is_no_integer_makes_the_schema_invalid(size):
     how = plain(record_of(("id", "int"), ("hash", {"type": "fixed", "name": "Hash", "size": size})))
-    batch = batch_of((None, b"\2abcd", []))
-    answers = run(task_for(tmp_path, {"s": "id = 1"}, 1), batch, decoding=how, include_event=True)
-    assert [letter.reason for letter in letters(answers)] == ["event.avro"]
+    with pytest.raises(TocsinError, match="invalid Avro schema: fixed size must be"):
+        event_of(how, b"\2abcd")
+
+
+def test_a_fixed_of_size_0_takes_no_bytes(tmp_path):
+    how = plain(record_of(("a", {"type": "fixed", "name": "Empty", "size": 0}), ("b", "Empty"), ("id", "int")))
+    answers = run(task_for(tmp_path, {"s": "id = 1"}, 1), batch_of((None, b"\2", [])), decoding=how, include_event=True)
+    assert (matched(answers, 1), letters(answers)) == ([["s"]], [])
 
 
 def test_a_record_that_only_the_scanner_accepts_does_not_stop_the_task(tmp_path, monkeypatch):
