@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterable, Sequence
 from typing import Any
 
@@ -10,7 +11,7 @@ import numpy as np
 import numpy.typing as npt
 
 from tocsin.index.primitives.columns.distinct_rows import sorted_distinct
-from tocsin.index.segments.storage.packed_rows import contains_any
+from tocsin.index.segments.storage.packed_rows import blocks_of, contains_any
 from tocsin.index.segments.stored_subscriptions import StoredSubscriptions
 from tocsin.schemas.alerts import decode_policy
 from tocsin.schemas.codecs.wire_subscription import until_subscription
@@ -36,6 +37,11 @@ _REVISION_5_MARKS = (
     *(b'"derive":"%b"' % name for name in (b"add", b"subtract", b"multiply")),
 )
 
+_AFTER_UNICODE_14 = re.compile(
+    "[\u088f\u0897\u0c5c\u0cdc\u1acf-\u1aeb\u1c89\u1c8a\ua7cb-\ua7f1\U000105c0-\U0001e6ff\U0002b739-\U00033479]"
+)
+"""Includes the letters, digits and marks that Python 3.11 lacked, and so did not fold or take for parts of words."""
+
 
 def has_changed_meaning(rows: StoredSubscriptions, revision: int, has_other_stemmer: bool) -> bool:
     """Return whether an outdated index of these rows may differ from the oracle. A false positive costs only time."""
@@ -43,7 +49,12 @@ def has_changed_meaning(rows: StoredSubscriptions, revision: int, has_other_stem
     if revision < _LAST_WORD_CHANGE or has_other_stemmer:
         marks += _WORD_MARKS + _STEM_MARKS
     has_until = rows.policies is not None and any(shape.has_until for shape in rows.key_shapes.shapes)
-    return has_until or contains_any(rows.bodies, marks)
+    return has_until or contains_any(rows.bodies, marks) or (revision < 5 and _has_new_characters(rows))
+
+
+def _has_new_characters(rows: StoredSubscriptions) -> bool:
+    texts = (block.data.tobytes().decode(errors="ignore") for block in blocks_of(rows.bodies))
+    return any(map(_AFTER_UNICODE_14.search, texts))
 
 
 def stemmer_for(rows: StoredSubscriptions, subscriptions: Sequence[Subscription]) -> str:

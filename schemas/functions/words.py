@@ -17,7 +17,7 @@ from tocsin.schemas.functions.word_parts import divide, divide_with_gaps, fold_i
 REVISION: Final = 5
 """The revision of the rules that a segment's index depends on. Segments record it, and earlier ones are rebuilt.
 
-Revision 4 last changed the words. Revision 5 changed arithmetic, ``[^`` and ``is null``.
+Revision 4 last changed the words. Revision 5 changed arithmetic, ``[^``, ``is null`` and Unicode's version.
 """
 
 SEPARATOR: Final = "\n"

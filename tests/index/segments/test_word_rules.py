@@ -209,3 +209,15 @@ def test_another_version_of_the_stemmer_stems_the_keywords_again(stemmed, monkey
     monkeypatch.setattr(stems, "_stem_word", lambda word, language: word[:2])
     assert ids(Matcher.open(stemmed), "flu") == ["stemmed"]
     assert len(due_merges(stemmed)) == 1
+
+
+@pytest.mark.parametrize(("letter", "is_new"), [("\ua7cb", True), ("\U00010d50", True), ("É", False), ("🔔", False)])
+def test_letters_that_the_python_of_an_earlier_release_lacked_are_indexed_again(letter, is_new, tmp_path, monkeypatch):
+    monkeypatch.setattr(segment, "REVISION", 4)
+    monkeypatch.setattr(content, "REVISION", 4)
+    matcher = Matcher()
+    matcher.add("s", f"t contains '{letter}' ignore case")
+    matcher.save(tmp_path / "index")
+    monkeypatch.undo()
+    [live] = IndexLoader(tmp_path / "index").load().snapshot().segments
+    assert live.segment.has_other_words is is_new
