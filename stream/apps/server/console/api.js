@@ -71,11 +71,12 @@ async function send(method, path, body, signal, condition) {
   for (;;) {
     const token = sessionStorage.getItem(TOKEN);
     const headers = { "Content-Type": "application/json", ...condition, ...(token && { Authorization: `Bearer ${token}` }) };
+    const wasOffline = isOffline; // the response to an earlier request is no sign of a return
     const response = await fetch(`api/${path}`, { method, headers, body: text, signal }).catch((error) => {
       isOffline ||= !signal?.aborted;
       throw signal?.aborted ? error : new Error(NO_RESPONSE);
     });
-    if (isOffline) showReconnection();
+    if (wasOffline && isOffline) showReconnection();
     if (response.ok) return response;
     if (response.status !== 401) {
       const error = await response.json().catch(() => ({ message: `The server responded with ${response.status}.` }));
