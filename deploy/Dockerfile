@@ -1,5 +1,5 @@
 # The job and the command line in one image: docker build -f deploy/Dockerfile -t tocsin:0.10.0 .
-FROM python:3.15-slim-trixie AS dependencies
+FROM python:3.15.1-slim-trixie AS dependencies
 
 RUN apt-get update \
     && apt-get install --yes --no-install-recommends openjdk-25-jre-headless tini \

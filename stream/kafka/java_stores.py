@@ -75,7 +75,8 @@ def _decrypt_key(text: str, password: str | None) -> str:
             f"kafka.client.ssl.key is not a PEM private key, or ssl.key.password is wrong: {str(error).rstrip('.')}; "
             f"if its cipher is not supported, convert it with: openssl pkcs8 -topk8 -v2 aes256"
         ) from None
-    if not isinstance(key, rsa.RSAPrivateKey | ec.EllipticCurvePrivateKey | dsa.DSAPrivateKey):
+    is_usual = isinstance(key, rsa.RSAPrivateKey | ec.EllipticCurvePrivateKey)
+    if not is_usual and not isinstance(key, dsa.DSAPrivateKey):  # naming that class causes a warning
         raise TocsinError(
             f"kafka.client.ssl.key is an {type(key).__name__}, but Spark's Java client reads only RSA, EC and DSA keys "
             f"from PEM; put it in a PKCS #12 file too, and set {KEY_FILE} and ssl.keystore.password in kafka.java"

@@ -19,7 +19,7 @@ from tocsin.stream.base.config.log_files import output_file
 from tocsin.stream.base.config.settings import load_settings
 from tocsin.stream.base.jvm.archived_classes import archive_file, is_valid_path, write_note
 from tocsin.stream.base.jvm.java import java_home
-from tocsin.stream.spark.environment import require_spark
+from tocsin.stream.spark.environment import ignore_pandas_warning, require_spark
 from tocsin.stream.spark.heartbeat import beat, beat_batches
 from tocsin.stream.spark.session import DAEMON_MODULE, JAVA_OPTIONS, checkpoint_location, quote_option, spark_session
 from tocsin.stream.spark.shims import gateway_of
@@ -94,6 +94,7 @@ def _exercise(spark: SparkSession, checkpoint: Path) -> None:
 
 def main() -> int:
     """Create the archive. A failure is reported but exits with 0, because the archive is optional."""
+    ignore_pandas_warning()
     try:
         make_archive(archive_file())
     except Exception as error:  # Py4J's and PySpark's errors have no common base class

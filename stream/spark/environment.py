@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import subprocess
 import sys
+import warnings
 import zoneinfo
 from collections.abc import Mapping
 from importlib.metadata import distributions
@@ -87,6 +88,11 @@ def require_spark() -> None:
         if find_spec(package) is None:
             own = ", or start the job with your cluster's spark-submit" if package == "pyspark" else ""
             raise TocsinError(f"the job needs the package {package}; install it with: {install_command('spark')}{own}")
+
+
+def ignore_pandas_warning() -> None:
+    """Hide PySpark's warning about pandas 3. Tocsin's data passes only through Arrow."""
+    warnings.filterwarnings("ignore", "PySpark does not yet fully support pandas", FutureWarning)
 
 
 def check_pyspark() -> None:

@@ -36,6 +36,7 @@ listener.name.oauth.oauthbearer.sasl.server.callback.handler.class=\\
   org.apache.kafka.common.security.oauthbearer.OAuthBearerValidatorCallbackHandler
 sasl.oauthbearer.jwks.endpoint.url={keys}
 sasl.oauthbearer.expected.audience=kafka
+sasl.oauthbearer.expected.issuer=provider
 # Clients must authenticate again when their token expires.
 connections.max.reauth.ms=3600000
 """
@@ -77,7 +78,14 @@ class IdentityProvider(ThreadingHTTPServer):
     def token(self) -> str:
         """Return a signed JSON Web Token."""
         now = int(time.time())
-        claims = {"sub": CLIENT, "aud": "kafka", "scope": SCOPE, "iat": now, "exp": now + self.lifetime}
+        claims = {
+            "sub": CLIENT,
+            "iss": "provider",
+            "aud": "kafka",
+            "scope": SCOPE,
+            "iat": now,
+            "exp": now + self.lifetime,
+        }
         signed = ".".join(_encode(json.dumps(part).encode()) for part in ({"alg": "RS256", "kid": "only"}, claims))
         return f"{signed}.{_encode(self._key.sign(signed.encode(), padding.PKCS1v15(), hashes.SHA256()))}"
 

@@ -117,8 +117,9 @@ def begin(job, client, subscriptions=SUBSCRIPTIONS):
 
 
 def shuffle_files(spark):
-    folders = spark.sparkContext._jvm.org.apache.spark.SparkEnv.get().blockManager().diskBlockManager().localDirs()
-    return {file for folder in folders for file in Path(folder.getPath()).rglob("shuffle_*")}
+    scratch = Path(spark.sparkContext._temp_dir).parents[1]
+    [blocks] = scratch.glob("blockmgr-*")
+    return set(blocks.rglob("shuffle_*"))
 
 
 @pytest.mark.parametrize("commit", MODES)

@@ -11,6 +11,9 @@ from tocsin.schemas.errors import TocsinError
 
 LAST_ON_OLD_PYTHON = "1f5c5dc1"
 OLD_PYTHON = "3.11"
+OLDEST_PATCH = 5
+"""The packages of the lock need it."""
+
 FOLDER = ROOT / "build" / "releases"
 
 
@@ -33,10 +36,11 @@ def _install_old_packages():
 def _find_old_python():
     """Run the interpreter, because a name on ``PATH`` may be a shim with none behind it."""
     name = f"python{OLD_PYTHON}"
-    if shutil.which(name) and subprocess.run([name, "-V"], capture_output=True, check=False).returncode == 0:
+    check = [name, "-c", f"import sys; assert sys.version_info.micro >= {OLDEST_PATCH}"]
+    if shutil.which(name) and subprocess.run(check, capture_output=True, check=False).returncode == 0:
         return name
     if shutil.which("micromamba") is None:
-        raise TocsinError(f"Python {OLD_PYTHON} is not on PATH; install it, or install micromamba")
+        raise TocsinError(f"PATH has no {name} from patch {OLDEST_PATCH} on; install one, or install micromamba")
     channel = ("--override-channels", "--channel", "conda-forge")
     subprocess.run(
         ["micromamba", "create", "-yq", "--prefix", FOLDER / name, *channel, f"python={OLD_PYTHON}"], check=True

@@ -35,8 +35,9 @@ def _workers() -> set[int]:
 def _simulate_idle(spark: SparkSession, seconds: int) -> None:
     """Simulate idle time by moving back the last-activity timestamp of Spark's worker pools."""
     jvm: Any = spark._jvm
-    environment = jvm.org.apache.spark.SparkEnv.get()
-    pools = environment.getClass().getDeclaredField("pythonWorkers")
+    # Py4J cannot list the methods of Spark 4.3's SparkEnv, because one names a class that Spark does not ship.
+    environment = spark.sparkContext._jsc.sc().env()
+    pools = jvm.java.lang.Class.forName("org.apache.spark.SparkEnv").getDeclaredField("pythonWorkers")
     pools.setAccessible(True)
     for pool in jvm.scala.jdk.javaapi.CollectionConverters.asJava(pools.get(environment)).values():
         (last,) = [field for field in pool.getClass().getDeclaredFields() if field.getName().endswith("lastActivityNs")]
