@@ -32,6 +32,7 @@ JARS = [jars.Jar("org.apache.lucene", f"lucene-{name}", "10.3.0", checksum) for 
 REASONS = {
     "fuzzy matching": "fuzziness",
     "slop": "slop",
+    "gives single words": "a pattern that no word can match",
     "minimum_should_match": "a minimum above the number of clauses",
     "no value can satisfy": "an empty range",
     "of the expression": "regular expression syntax",
@@ -55,16 +56,17 @@ def compare(queries, events):
     """Return the counts of a comparison, and each difference, the shortest first."""
     invalid, expected = ask_lucene(queries, events)
     counts, differences, accepted = Counter(), [], {}
+    matcher = tocsin.Matcher()
     for number, query in enumerate(queries):
         try:
-            accepted[str(number)] = tocsin.format_filter(tocsin.from_bool_query(query, MAPPING, strict=True))
+            text = tocsin.format_filter(tocsin.from_bool_query(query, MAPPING, strict=True))
+            matcher.add(str(number), text)
+            accepted[str(number)] = text
         except tocsin.ValidationError as error:
             reason = next((reason for part, reason in REASONS.items() if part in error.message), None)
             counts["rejected by both" if number in invalid else f"rejected for {reason}"] += 1
             if reason is None and number not in invalid:
                 differences.append(f"only Tocsin rejects {json.dumps(query)}: {error}")
-    matcher = tocsin.Matcher()
-    matcher.add_many(accepted)
     found = [{int(match.id) for match in matches} for matches in matcher.match_many(events)]
     for number in map(int, accepted):
         counts.update(queries=1, pairs=len(events), matches=sum(number in matches for matches in found))
