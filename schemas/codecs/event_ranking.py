@@ -54,7 +54,8 @@ def to_rankings(
         return ()
     if isinstance(seed, str | bytes) or not isinstance(seed, Iterable):
         return [to_ranking(group_by, group_limit, seed)] * events
-    rankings = [to_ranking(group_by, group_limit, own) for own in seed]
+    seeds = (None if isinstance(own, float) and own != own else own for own in seed)  # a gap in a column of pandas
+    rankings = [to_ranking(group_by, group_limit, own) for own in seeds]
     if len(rankings) != events:
         raise TocsinError(f"there are {events:,} events and {len(rankings):,} seeds; give one seed per event")
     return rankings

@@ -8,6 +8,7 @@ from enum import Enum
 from unittest.mock import Mock
 
 import numpy as np
+import pandas as pd
 import pytest
 
 from benchmarks.workloads.event_json import encode_event
@@ -103,6 +104,8 @@ def test_an_invalid_event_does_not_shift_the_seeds():
     matcher = matcher_of({f"line-{n}": bid(1) for n in range(10)})
     found = matcher.match_many([b"{", EVENT, EVENT], seed=np.arange(3), on_error=lambda *_: None)
     assert found == [[], matcher.match(EVENT, seed=1), matcher.match(EVENT, seed=2)]
+    found = matcher.match_many([EVENT] * 2, seed=pd.Series(["u", None]))
+    assert found == [matcher.match(EVENT, seed="u"), matcher.match(EVENT)]
     with pytest.raises(TocsinError, match="3 events and 2 seeds"):
         matcher.match_many([EVENT] * 3, seed=[1, 2])
 
