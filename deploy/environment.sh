@@ -39,7 +39,7 @@ find_old_files() { [ ! -d "$folder" ] || find "$folder/" -mindepth 1 -maxdepth 1
 
 make_folder() {
     [ -e "$own_mark" ] || [ -z "$(find_old_files)" ] ||
-        fail "$folder has no working Python 3.15 or newer, and this script did not create it; rename or delete it, and try again"
+        fail "$folder has no working Python 3.15 or newer, and may hold files of yours; rename or delete it, and try again"
     python=$(find_python)
     log_info "creating $folder with $("$python" --version 2>&1) ($python)"
     "$python" -c 'import ensurepip' 2>/dev/null || install_venv_module || true

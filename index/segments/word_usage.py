@@ -38,7 +38,8 @@ _REVISION_5_MARKS = (
 )
 
 _AFTER_UNICODE_14 = re.compile(
-    "[\u088f\u0897\u0c5c\u0cdc\u1acf-\u1aeb\u1c89\u1c8a\ua7cb-\ua7f1\U000105c0-\U0001e6ff\U0002b739-\U00033479]"
+    "[\u088f\u0897\u0c5c\u0cdc\u0cf3\u0ece\u1acf-\u1aeb\u1c89\u1c8a\ua7cb-\ua7f1"
+    "\U000105c0-\U0001e6ff\U0002b739-\U00033479]"
 )
 """Includes the letters, digits and marks that Python 3.11 lacked, and so did not fold or take for parts of words."""
 

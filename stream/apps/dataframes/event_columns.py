@@ -149,7 +149,7 @@ def _json_value(value: Column, kind: st.DataType, fields: ReadFields = ALL_FIELD
 
 
 def _lossy_text(raw: Column) -> Column:
-    """Decode bytes with U+FFFD for invalid ones. ``decode`` fails the query in Spark 4, and Spark 3 has no test."""
+    """Decode bytes with U+FFFD for invalid ones. ``decode`` would fail the query."""
     return sf.regexp_replace(raw.cast("string"), r"\A", "")
 
 
