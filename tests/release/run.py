@@ -63,8 +63,8 @@ CHECKS = (
     Check("bare-test", programs=("debootstrap", "unshare --mount true")),
     Check("compare"),
     Check("faults", arguments=FAULTS),
-    Check("version-ranges", programs=("micromamba",)),
-    Check("upgrade-test", arguments=JOURNAL),
+    Check("version-ranges"),
+    Check("upgrade-test", programs=("micromamba",), arguments=JOURNAL),
     Check("spark-versions"),
     Check("test-all", arguments=JOURNAL),
 )

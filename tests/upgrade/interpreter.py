@@ -30,6 +30,10 @@ def _install_old_packages():
     lock = environment.folder / "requirements.lock"
     lock.write_bytes(subprocess.check_output(["git", "show", f"{LAST_ON_OLD_PYTHON}:requirements.lock"], cwd=ROOT))
     environment.install("--requirements", lock)
+    # Early releases read their version from the metadata of an installation.
+    metadata = environment.folder / "lib" / f"python{OLD_PYTHON}" / "site-packages" / "tocsin-0.dist-info"
+    metadata.mkdir(exist_ok=True)
+    (metadata / "METADATA").write_text("Metadata-Version: 2.1\nName: tocsin\nVersion: 0\n")
     return str(environment.python)
 
 
