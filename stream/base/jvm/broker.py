@@ -36,6 +36,9 @@ PORT_ATTEMPTS = 3
 JVM_FLAGS = (
     "-XX:TieredStopAtLevel=1",  # starts sooner and uses less CPU, at the same throughput
     "-XX:+UseSerialGC",  # the heap is small, and collector threads would compete with Spark
+    # Without these, Java's warnings about Kafka's libraries would follow the cause of a failure in the log.
+    "--sun-misc-unsafe-memory-access=allow",
+    "--enable-native-access=ALL-UNNAMED",
     *LOCALE_OPTIONS,
 )
 
