@@ -113,15 +113,19 @@ def path(n):
     return ".".join("a" * (n % 120 + 1))
 
 
-def function(call, draw, test="exists"):
-    """Return the case of a function that thousands of predicates apply, one of them to the most values."""
+def function(call, draw, test="exists", inner=None):
+    """Return the case of a function that thousands of predicates apply, one of them to the most values.
+
+    A function that cannot take its own result is applied to the deepest nest of ``inner``.
+    """
 
     def fields(rng, share):
         return array(draw)(rng, share) | {f"f{n}": draw(rng) for n in range(scaled(200, share))}
 
     deepest = "a"
-    for _ in range(MAX_DERIVE_DEPTH - test.count("%")):
-        deepest = call.format(deepest)
+    for _ in range(MAX_DERIVE_DEPTH - test.count("%") - 1):
+        deepest = (inner or call).format(deepest)
+    deepest = call.format(deepest)
     return Case(lambda n: f"{call.format(f'f{n}' if n else 'a')} {test}", fields, f"{deepest} {test}")
 
 
@@ -192,20 +196,21 @@ PREDICATES = {
 }
 
 SIGNS = {"mod": "%", "add": "+", "subtract": "-", "multiply": "*", "divide": "/"}
+UPPER, ABS = "upper({})", "abs({})"
 
 FUNCTIONS = {
     **{name: function(f"({{}} {sign} 7)", number, "% 5 = 1") for name, sign in SIGNS.items()},
     **{name: function(f"{name}({{}})", number, "> 30000") for name in ("abs", "round", "floor", "ceil")},
     **{name: function(f"{name}({{}})", text, "contains '11'") for name in ("lower", "upper", "unaccent", "words")},
-    **{name: function(f"{name}({{}}, 'Europe/Berlin')", instant, "> 5") for name in CALENDAR_PARTS},
+    **{name: function(f"{name}({{}}, 'Europe/Berlin')", instant, "> 5", UPPER) for name in CALENDAR_PARTS},
     **{name: function(f"{name}({{}})", instant) for name in ("to_time", "period_start")},
     "time_of_day": function("time_of_day({}, 'Europe/Berlin')", instant, "> '06:15'"),
-    **{name: function(f"{name}({{}})", number) for name in ("from_epoch_seconds", "from_epoch_millis")},
-    "age": function("age({}, 'days')", instant, "> 0"),
+    **{name: function(f"{name}({{}})", number, inner=ABS) for name in ("from_epoch_seconds", "from_epoch_millis")},
+    "age": function("age({}, 'days')", instant, "> 0", UPPER),
     "stem": function("stem({}, 'english')", text, "contains '11'"),
     "substring": function("substring({}, 2)", text, "contains '11'"),
-    "length": function("length({})", text, "> 31"),
-    "number_text": function("number_text({})", number, "starts with '1'"),
+    "length": function("length({})", text, "> 31", UPPER),
+    "number_text": function("number_text({})", number, "starts with '1'", ABS),
     "to_number": function("to_number({})", lambda rng: str(number(rng)), "> 30000"),
 }
 
