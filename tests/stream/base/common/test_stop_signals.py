@@ -20,6 +20,7 @@ def wait_with_a_signal_at(step, stop):
 
     sys.settrace(trace)
     stop.wait(0.001)
+    sys.settrace(None)  # or the tracing of the interpreter outlives the thread
 
 
 def test_a_signal_at_any_point_of_a_wait_requests_the_stop(monkeypatch):
