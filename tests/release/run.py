@@ -30,10 +30,8 @@ FOLDER = Path("build/release-check")
 FAULT_PROGRESS = "faults.json"
 SKIPPED = "skipped.txt"
 JOURNAL = "-p tests.release.journal --journal={folder}"
-FAULTS = (
-    f"--faults=50 --commit=alternating --pause=0.1 --resume={{folder}}/{FAULT_PROGRESS} --table={{folder}}/faults.md"
-)
-"""The caller's ``N`` must not shorten the run, and the default commit mode would skip the faults of tasks."""
+FAULTS = f"--faults=50 --pause=0.1 --resume={{folder}}/{FAULT_PROGRESS} --table={{folder}}/faults.md"
+"""The caller's ``N`` must not shorten the run, and only the default commit mode has every kind of fault."""
 
 UNHASHED = re.compile(
     r"""
