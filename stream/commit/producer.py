@@ -20,7 +20,7 @@ from tocsin.stream.commit.destination_checks import FailedRecords
 from tocsin.stream.commit.offset_metadata import format_metadata
 from tocsin.stream.commit.record_writer import Overdue, RecordWriter
 from tocsin.stream.commit.run_token import run_of
-from tocsin.stream.commit.transaction_errors import FENCED, cause_of, transaction_error
+from tocsin.stream.commit.transaction_errors import FENCED, cause_of, transaction_error, withheld_offsets_error
 from tocsin.stream.kafka import client_config, clients
 from tocsin.stream.kafka.destinations import NO_DEMAND, Demand
 from tocsin.stream.kafka.output_topics import OutputTopics
@@ -69,7 +69,7 @@ class TransactionalProducer:
             try:
                 call_with_retries(self._producer.init_transactions, REQUEST_SECONDS)
                 self._partitions = partitions() if callable(partitions) else partitions
-                self.committed = self._read_committed(self._partitions)
+                self.committed = self._read_first_offsets()
                 self._stored_metadata = clients.committed_metadata(self._group, self._source.names[0])
             except KafkaException as exception:
                 raise self._fatal(exception.args[0], 0.0) from exception
@@ -109,6 +109,17 @@ class TransactionalProducer:
     def close(self) -> None:
         """Close the group's consumer. An open transaction is left for the next start to abort."""
         self._group.close()
+
+    def _read_first_offsets(self) -> Offsets:
+        """Read the group's offsets once earlier producers are fenced. Kafka withholds them behind a transaction."""
+        try:
+            return self._read_committed(self._partitions)
+        except KafkaException as exception:
+            if exception.args[0].code() != KafkaError._TIMED_OUT:
+                raise
+            with self._new_reader("read_uncommitted") as group:
+                clients.committed_offsets(group, self._source.names[0], [0])  # fails too if the brokers are away
+            raise withheld_offsets_error(self.name) from exception
 
     def _create_producer(self) -> None:
         reports = FailedRecords()

@@ -80,6 +80,15 @@ def fenced_error(settings: Settings, name: str) -> Fenced:
     )
 
 
+def withheld_offsets_error(group: str) -> TocsinError:
+    """Return the error for offsets that the brokers show only to a reader of uncommitted data."""
+    return TocsinError(
+        f"Kafka withholds the offsets of the group {group}, because a transaction on them is still open; if a restart "
+        f"does not help, look for it with kafka-transactions.sh find-hanging --topic __consumer_offsets. Brokers of "
+        f"Kafka 4.3.0 to 4.4.0 can leave one after a crash (KAFKA-20734)"
+    )
+
+
 def overdue_error(settings: Settings, name: str, content: str, size: int) -> TocsinError:
     """Return the error for a transaction that cannot be made smaller, and that the brokers are too slow for."""
     return TocsinError(
