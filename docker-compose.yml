@@ -3,7 +3,8 @@
 
 services:
   broker:
-    image: apache/kafka:4.4.0
+    # Not 4.3.0 to 4.4.0; see docs/compatibility.md.
+    image: apache/kafka:4.2.2
     ports:
       - "127.0.0.1:9094:9094"
     environment:

@@ -29,6 +29,9 @@ JVM_OPTIONS = ("-XX:+UseParallelGC", "-Xms1g", "-Xmx1g", *HUGE_PAGES)
 KAFKA_STREAMS = jars.Jar(
     "org.apache.kafka", "kafka-streams", "4.4.0", "6e06548a119adf213121ad2e4fefff6ab4263875b4f761425ace8ea4f5ba04a6"
 )
+KAFKA_CLIENTS = jars.Jar(
+    "org.apache.kafka", "kafka-clients", "4.4.0", "1ab07317eb6633241392449d329dbdc5d9251e6ffc4926860f42dd966e88bdf9"
+)
 DECODERS = [
     jars.Jar("org.apache.avro", "avro", "1.12.2", "6522e2a146b859ad158bb024dcc3b0bc826680794a2523b0881dafcbd59ce2df"),
     jars.Jar(
@@ -59,9 +62,9 @@ def peer_command(subscriptions: Mapping[str, bytes], settings: Settings, folder:
         for id_, body in subscriptions.items():
             pattern = msgspec.json.decode(body)["event_pattern"]
             print(id_, _count_conditions(pattern), msgspec.json.encode(pattern).decode(), sep="\t", file=lines)
-    clients = [jar for jar in jars.broker_jars() if jar.name.startswith(("kafka-clients", "slf4j-api", "lz4-java"))]
+    shared = [jar for jar in jars.broker_jars() if jar.name.startswith(("slf4j-api", "lz4-java"))]
     class_path = os.pathsep.join(
-        map(str, [folder, *jars._fetch([KAFKA_STREAMS, *DECODERS], None), *event_ruler_jars(), *clients])
+        map(str, [folder, *jars._fetch([KAFKA_STREAMS, KAFKA_CLIENTS, *DECODERS], None), *event_ruler_jars(), *shared])
     )
     java, source = str(java_executable()), Path(__file__).with_name(f"{MAIN_CLASS}.java")
     compiler = [java, "-m", "jdk.compiler/com.sun.tools.javac.Main", "-cp", class_path, "-d", str(folder)]

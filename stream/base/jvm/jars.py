@@ -27,7 +27,8 @@ from tocsin.stream.base.config.job_log import log_warning
 from tocsin.stream.base.jvm.spark_versions import Version, format_version, installed_version, require_job_version
 
 BROKER_ROOTS = (
-    "org.apache.kafka:kafka_2.13:4.4.0",
+    # After a crash, 4.3.0 to 4.4.0 can leave a committed transaction open for good (KAFKA-20734).
+    "org.apache.kafka:kafka_2.13:4.2.2",
     # Kafka logs through SLF4J but ships no binding. "!" keeps this artifact from managing Kafka's dependency versions.
     "org.apache.logging.log4j:log4j-slf4j-impl:2.26.1!",
 )
