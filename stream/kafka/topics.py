@@ -31,7 +31,10 @@ COMPACTED = {"cleanup.policy": "compact", TOMBSTONE_RETENTION: str(WEEK_MS)}
 Tombstones are kept for a week, Kafka's default retention for events; see `tocsin.stream.state.startup.tombstones`.
 """
 
-RETAINED = {"cleanup.policy": "delete", "retention.ms": "-1", "retention.bytes": "-1"}
+UNCOMPACTED = {"cleanup.policy": "delete"}
+"""The brokers' default can be compaction, which would keep only the latest event or notification of each key."""
+
+RETAINED = UNCOMPACTED | {"retention.ms": "-1", "retention.bytes": "-1"}
 """The alert log needs every record since the last snapshot, and the job deletes the others."""
 
 
@@ -47,9 +50,9 @@ def ensure_topics(settings: Settings) -> None:
     """
     topics = settings.topics
     wanted: dict[str, dict[str, str]] = {
-        **{name: {} for name in topics.event_topics},
+        **dict.fromkeys(topics.event_topics, UNCOMPACTED),
         topics.subscriptions: COMPACTED,
-        **{name: {} for name in topics.written_topics},
+        **dict.fromkeys(topics.written_topics, UNCOMPACTED),
     }
     _ensure(settings, wanted, topics.partitions)
 
@@ -115,7 +118,7 @@ def _ensure(settings: Settings, wanted: Mapping[str, dict[str, str]], partitions
     missing = {name: config for name, config in wanted.items() if name not in present}
     if copies := missing.keys() & _topics_of_copies(settings):
         sources = present.intersection(settings.topics.event_topics)
-        missing |= dict.fromkeys(copies, _retention_of_copies(client, settings, sources))
+        missing |= dict.fromkeys(copies, UNCOMPACTED | _retention_of_copies(client, settings, sources))
     try:
         _create(client, settings, missing, partitions)
     except KafkaException as error:

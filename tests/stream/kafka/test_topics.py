@@ -15,6 +15,7 @@ from tests.support.waiting import wait_for
 from tocsin.schemas.errors import TocsinError
 from tocsin.stream.base.config.query_names import alert_topic_of
 from tocsin.stream.base.config.settings import Settings, load_settings
+from tocsin.stream.base.jvm.broker import Broker
 from tocsin.stream.kafka import client_config, clients, topics
 from tocsin.stream.kafka.alert_topic import delete_records
 
@@ -46,6 +47,16 @@ def test_missing_topics_are_created_once_by_jobs_that_start_together(settings: S
     assert _policy(client, names.subscriptions) == "compact"
     assert _policy(client, names.events) == "delete"
     assert topics.tombstone_retention_seconds(settings) == topics.WEEK_MS / 1000
+
+
+@pytest.mark.slow
+def test_brokers_that_compact_by_default_compact_no_topic_of_events_or_output():
+    with Broker(properties="log.cleanup.policy=compact\n") as broker:
+        given = ["job.emit=forward", "topics.outputs=eu", "topics.unmatched=rest"]
+        settings = load_settings(None, [f"kafka.bootstrap_servers={broker.bootstrap_servers}", *given], {})
+        topics.ensure_topics(settings)
+        names = [*settings.topics.event_topics, *settings.topics.written_topics]
+        assert [_policy(clients.admin(settings), name) for name in names] == ["delete"] * 5
 
 
 @pytest.mark.parametrize("policy", ["delete", "compact,delete"])
