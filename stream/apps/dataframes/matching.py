@@ -58,7 +58,7 @@ def match(
     subscriptions
         A batch DataFrame with the column ``id`` and the fields of a subscription record, or a `tocsin.Matcher`: both
         are copied during this call. Or an index directory, whose latest version each task reads. A stream never
-        reads a DataFrame again, so that combination causes a warning.
+        reads a DataFrame again, so that combination is rejected.
     top
         The maximum number of matches per event; None returns all. An event's own ``$top`` overrides it.
     json
@@ -82,7 +82,8 @@ def match(
     ValidationError
         A subscription is invalid and there is no ``on_error``; the message names its id.
     TocsinError
-        A column is unsuitable, two subscriptions have the same id, or the directory has no index.
+        A column is unsuitable, two subscriptions have the same id, or the directory has no index. Or the events
+        are a stream, and the subscriptions a DataFrame.
 
     Examples
     --------
@@ -108,14 +109,13 @@ def match(
     schema, times = event_schema(events, columns), event_time(events, time)
     limit, ranking = to_top(top), to_ranking(group_by, group_limit, None)
     if isinstance(subscriptions, DataFrame):
-        subscriptions = build_matcher(subscriptions, limits, on_error)
         if events.isStreaming:
-            warnings.warn(
-                "tocsin.spark.match has copied the subscriptions, so unlike a join, this stream will not see changes "
-                "to their table; to follow changes, pass an index directory that Matcher.save or the job keeps up to "
-                "date; for fixed subscriptions, pass a tocsin.Matcher",
-                stacklevel=2,
+            raise TocsinError(
+                "a stream would never see changes to a DataFrame of subscriptions; to follow them, call match inside "
+                "foreachBatch, or pass an index directory that Matcher.save or the job keeps up to date; for fixed "
+                "subscriptions, pass a tocsin.Matcher, filled with add_many(subscriptions.toArrow())"
             )
+        subscriptions = build_matcher(subscriptions, limits, on_error)
     suspects = spark_suspects(schema.jsonValue()) if json is None else []
     source = IndexSource.of(subscriptions, suspects)
     if texts is None:

@@ -5,7 +5,6 @@ import json
 import math
 import random
 import re
-import warnings
 from datetime import UTC, date, datetime
 from decimal import Decimal
 from pathlib import Path
@@ -227,15 +226,14 @@ def test_the_example_of_the_docstring_runs(spark):
     assert failed == 0 < attempted
 
 
-def test_only_a_stream_with_a_table_of_subscriptions_warns_that_it_misses_changes(spark):
+def test_a_stream_rejects_a_table_of_subscriptions_and_takes_its_copy_in_a_matcher(spark):
     stream, table = spark.readStream.format("rate").load(), spark.sql("select 'one' as id, 'value = 1' as filter")
-    with pytest.warns(UserWarning, match="will not see changes.*pass an index directory") as caught:
+    with pytest.raises(tocsin.TocsinError, match=r"never see changes.*add_many\(subscriptions.toArrow\(\)\)"):
         match(stream, table)
-    assert __file__ in [warning.filename for warning in caught]
-    with warnings.catch_warnings():
-        warnings.filterwarnings("error", "tocsin.spark.match")
-        match(spark.range(1), table)
-        match(stream, matcher_of({"one": "value = 1"}))
+    fixed = tocsin.Matcher()
+    fixed.add_many(table.toArrow())
+    assert match(stream, fixed).isStreaming
+    assert ids(match(spark.sql("select 1 as value"), fixed)) == [["one"]]
 
 
 def test_a_stream_follows_an_index_directory_and_keeps_its_watermark(spark, tmp_path):
