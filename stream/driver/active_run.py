@@ -117,14 +117,13 @@ class ActiveRun:
     def _mark_stop(self) -> None:
         """Leave the offsets for the next start, which may lack this checkpoint and the groups' offsets."""
         context, prepared = self._context, self._prepared
-        topic = state_topic_of(context.settings)
         is_clean = context.stop.requested and context.stop.error in (None, self._loss)
-        if not (is_clean and any(written.topic == topic for written in prepared.topics.written)):
+        if not is_clean:
             return
         marker = StopMarker(context.settings, prepared.topics, self._ends, prepared.subscriptions_output)
         try:
             with deadline.within(ANSWER_SECONDS):  # a transaction would wait for minutes
-                self._ends.of(topic)
+                self._ends.of(state_topic_of(context.settings))
             marker.write(prepared.events_output)
         except TocsinError as error:
             context.log(f"warning: the stop was not recorded, which matters only if the job's offsets expire: {error}")

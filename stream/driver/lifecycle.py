@@ -112,7 +112,7 @@ def _match(context: JobContext, metadata: clients.BrokerMetadata, damage: str | 
         return
     preparation = Preparation(context.settings, context.place, context.checkpoint, metadata, context.log, damage)
     with (
-        closing(preparation.prepare(is_scheduled=context.available_now)) as prepared,
+        closing(preparation.prepare()) as prepared,
         closing(ActiveRun(context, metadata, prepared)) as active,
         _watched_spark(context) as (spark, _),
     ):

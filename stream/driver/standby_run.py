@@ -25,7 +25,7 @@ from tocsin.schemas.errors import TocsinError
 from tocsin.stream.base.common import deadline
 from tocsin.stream.base.common.offsets import Offsets, distance
 from tocsin.stream.base.common.wording import format_count
-from tocsin.stream.base.config.query_names import EVENTS, state_topic_of
+from tocsin.stream.base.config.query_names import EVENTS
 from tocsin.stream.commit import failpoints
 from tocsin.stream.commit.progress import Stopping
 from tocsin.stream.commit.transaction_errors import Fenced
@@ -107,11 +107,7 @@ class StandbyRun:
         self._context, self._ends = context, ends
         self._preparation = Preparation(settings, context.place, context.checkpoint, ends, context.log, damage)
         check_name_is_free(settings)
-        topics, state_topic = JobTopics.of(settings, ends), open_state_topic(settings, ends, context.log)
-        if state_topic is None:
-            raise TocsinError(
-                f"job.standby needs the state topic {state_topic_of(settings)}; the warning above tells what it lacks"
-            )
+        topics, state_topic = JobTopics.of(settings, ends), open_state_topic(settings, ends)
         self._topics = replace(topics, written=(*topics.written, state_topic))
         self._loader = StateLoader(settings, context.place, topics.subscriptions, state_topic, ends, context.log)
         self._preparation.check_index(topics)

@@ -1,9 +1,8 @@
-"""Decides at startup whether the job can use its state topic."""
+"""Checks at startup that the job can use its state topic."""
 
 from __future__ import annotations
 
 from tocsin.schemas.errors import TocsinError
-from tocsin.stream.base.common.wording import LogFunction
 from tocsin.stream.base.config.query_names import state_topic_of
 from tocsin.stream.base.config.settings import Settings
 from tocsin.stream.kafka import clients
@@ -12,15 +11,13 @@ from tocsin.stream.kafka.topic_identity import TopicIdentity, fetch_identity
 from tocsin.stream.kafka.topics import ensure_state_topic
 
 
-def open_state_topic(settings: Settings, ends: clients.BrokerMetadata, log: LogFunction) -> TopicIdentity | None:
-    """Create the state topic if necessary and return its identity, or log a warning and return None if it is unusable.
-
-    A deployment whose ACLs cover only the other four topics must keep running.
+def open_state_topic(settings: Settings, ends: clients.BrokerMetadata) -> TopicIdentity:
+    """Create the state topic if necessary, and return its identity.
 
     Raises
     ------
     TocsinError
-        The brokers do not respond.
+        The brokers do not respond, or the topic is unusable. Without it, a new disk could lose subscriptions.
     """
     name = state_topic_of(settings)
     try:
@@ -30,9 +27,8 @@ def open_state_topic(settings: Settings, ends: clients.BrokerMetadata, log: LogF
     except TocsinError as error:
         if clients.has_transient_cause(error):
             raise
-        log(
-            f"warning: running without the state topic {name}, so a rebuilt index can differ from the present one. The "
-            f"job needs a compacted topic with the permissions Read, Write and DescribeConfigs: {error}"
-        )
-        return None
+        raise TocsinError(
+            f"the job needs its state topic {name}, compacted and with the permissions Read, Write and "
+            f"DescribeConfigs: {error}"
+        ) from error
     return fetch_identity(ends, name)

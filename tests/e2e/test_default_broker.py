@@ -40,5 +40,5 @@ def test_status_first_then_a_job_whose_state_topic_is_deleted(spark, tmp_path, m
             assert state not in clients.connect(job.settings)
 
             job.start()
-            assert "running without the state topic" not in job.process.log.read_text()
+            assert state in clients.connect(job.settings)
             ensure_state_topic(job.settings)

@@ -49,8 +49,9 @@ from tocsin.stream.kafka import acls as rights
 from tocsin.stream.kafka import client_config, clients
 from tocsin.stream.kafka.clients import BrokerMetadata
 from tocsin.stream.kafka.errors import ConnectionErrors
+from tocsin.stream.kafka.state_topic import open_state_topic
 from tocsin.stream.kafka.topic_identity import fetch_identity
-from tocsin.stream.kafka.topics import ensure_topics
+from tocsin.stream.kafka.topics import ensure_state_topic, ensure_topics
 from tocsin.stream.spark import connector
 
 PASSWORD = "correct horse battery"
@@ -68,6 +69,7 @@ def topics(secured: SecureBroker) -> Topics:
     """Existing topics without any ACLs."""
     own = Topics()
     ensure_topics(_settings(own, secured.plain))
+    ensure_state_topic(_settings(own, secured.plain))
     return own
 
 
@@ -126,12 +128,14 @@ def _java_stores(secured: SecureBroker, folder: Path, password: str = "another p
 
 
 def _needed(own: Topics) -> list[Rule]:
-    """The ACLs that docs/security.md lists for existing topics, except for the optional state topic."""
+    """The ACLs that docs/security.md lists for existing topics, except those for the alert log."""
+    state = state_topic_of(_settings(own, "localhost:1"))
     return [
         *topic(own.events, AclOperation.READ),
         *topic(own.subscriptions, AclOperation.READ, AclOperation.DESCRIBE_CONFIGS),
         *topic(own.notifications, AclOperation.WRITE),
         *topic(own.dead_letters, AclOperation.WRITE),
+        *topic(state, AclOperation.READ, AclOperation.WRITE, AclOperation.DESCRIBE_CONFIGS),
         prefixed(ResourceType.GROUP, f"{own.prefix}-", AclOperation.READ),
         prefixed(ResourceType.TRANSACTIONAL_ID, f"{own.prefix}-", AclOperation.WRITE),
     ]
@@ -143,6 +147,7 @@ def _rejection(settings: Settings) -> str:
         ensure_topics(settings)
         with BrokerMetadata(settings) as ends:
             rights.check_acls(settings, ends)
+            open_state_topic(settings, ends)
             TransactionalOutput(settings, "events", settings.topics.events, 2).close()
     except TocsinError as error:
         return str(error)
@@ -234,7 +239,10 @@ def test_each_missing_acl_is_reported_with_its_resource(secured: SecureBroker, t
         said = _rejection(settings)
         secured.allow("tocsin", [rule])
         words = kind.name.lower().replace("_", " ")
-        if operation == AclOperation.DESCRIBE_CONFIGS or kind != ResourceType.TOPIC:
+        if name == state_topic_of(settings):
+            assert said.startswith(f"the job needs its state topic {name}, "), said
+            assert f"missing {names[operation]} permission; grant it with kafka-acls.sh" in said
+        elif operation == AclOperation.DESCRIBE_CONFIGS or kind != ResourceType.TOPIC:
             exact = name if kind == ResourceType.TOPIC else f"{name}events"
             assert said.startswith(f'Kafka denied the user "tocsin" access to the {words} {exact}: missing '), said
             assert f"missing {names[operation]} permission; grant it with kafka-acls.sh" in said
@@ -428,7 +436,6 @@ def test_the_job_works_with_the_documented_acls_and_reveals_no_secret(
         client.await_committed(job.events_group, topics.events)
         assert [match["subscription"] for match in client.matches_of(place)] == ["s"]
         assert [letter["tocsin.reason"] for letter in client.letters] == ["filter.syntax"]
-        assert "running without the state topic" in job.process.log.read_text(), "the ACLs do not cover it"
 
         pages = list(_pages(_ui(job)))
         assert any("redacted" in page for page in pages)

@@ -31,7 +31,7 @@ def topics(context: typer.Context, config: ConfigOption = None, overrides: SetOp
             print_message(f"created {name}")
     with BrokerMetadata(settings) as ends:
         check_partitions(settings, ends, print_message)
-        open_state_topic(settings, ends, print_message)
+        open_state_topic(settings, ends)
         try:
             open_alert_topic(settings, ends)
         except TocsinError as error:

@@ -33,7 +33,7 @@ _offsets_decoder = msgspec.json.Decoder(dict[str, Offsets])
 
 @dataclass(frozen=True, eq=False)
 class StopMarker:
-    """Writes and reads the stop marker of a job that has a state topic.
+    """Writes and reads the stop marker.
 
     Attributes
     ----------

@@ -23,7 +23,7 @@ def test_columns_and_tombstones_keep_their_order_across_transactions(broker, bul
     ensure_state_topic(settings)
     wanted, topic = [], state_topic_of(settings)
     with closing(TransactionalOutput(settings, "subscriptions", settings.topics.subscriptions, 1)) as output:
-        log = changelog.Changelog(output, enabled=True)
+        log = changelog.Changelog(output)
         for step in range(3):
             entries = {b"%d-%d" % (step, n): b"entry %d" % n for n in range(300)}
             log.put_columns(pa.array(list(entries)), pa.array(list(entries.values())))

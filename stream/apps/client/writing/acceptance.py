@@ -51,7 +51,7 @@ class Acceptance:
     """Create it before the records are sent, so that it reads only what the job writes afterwards.
 
     The job commits a record's offset after it has published the index, and together with the record's dead letter. So
-    a committed offset without a dead letter means that the record was accepted, even if there is no state topic.
+    a committed offset without a dead letter means that the record was accepted, even without the state topic.
     """
 
     def __init__(self, connection: Connection, outcomes: Outcomes | None = None) -> None:

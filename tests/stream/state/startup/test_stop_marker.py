@@ -20,7 +20,6 @@ from tocsin.stream.commit.output import TransactionalOutput
 from tocsin.stream.kafka import client_config, clients
 from tocsin.stream.kafka.ranges import read_range
 from tocsin.stream.kafka.topics import ensure_topics
-from tocsin.stream.state.startup import preparation
 from tocsin.stream.state.startup.preparation import Preparation
 from tocsin.stream.state.startup.stop_marker import StopMarker
 from tocsin.stream.state.summary import Position
@@ -52,7 +51,6 @@ class Instances:
         checkpoint=(),
         interrupted=False,
         standby=True,
-        is_scheduled=False,
         start="earliest",
     ):
         """Return the offsets at which an instance starts. It then commits the offsets ``to``, and the subscriptions."""
@@ -64,7 +62,7 @@ class Instances:
         write_checkpoint(folder / "events", (settings.topics.events,), checkpoint, interrupted)
         with clients.BrokerMetadata(settings) as ends:
             preparation = Preparation(settings, place, folder, ends, self.log.append)
-            with closing(preparation.prepare(is_scheduled=is_scheduled)) as prepared:
+            with closing(preparation.prepare()) as prepared:
                 subscriptions, events = prepared.subscriptions_output, prepared.events_output
                 begun, self.reported = dict(events.committed), dict(subscriptions.committed)
                 self.topics = prepared.topics
@@ -143,14 +141,13 @@ def test_a_partition_whose_offset_has_expired_before_the_others_resumes_at_the_c
     assert instances.run() == {0: 20, 1: 25}
 
 
-def test_a_scheduled_run_on_a_new_disk_resumes_at_the_clean_stop_or_refuses(instances):
-    scheduled = {"standby": False, "is_scheduled": True}
-    assert instances.run(to={0: 20, 1: 25}, stops_cleanly=True, **scheduled) == {0: 0, 1: 0}
+def test_a_job_on_a_new_disk_resumes_at_the_clean_stop_or_refuses(instances):
+    assert instances.run(to={0: 20, 1: 25}, stops_cleanly=True, standby=False) == {0: 0, 1: 0}
     instances.expire_offsets()
-    assert instances.run(**scheduled) == {0: 20, 1: 25}
+    assert instances.run(standby=False) == {0: 20, 1: 25}
     instances.expire_offsets()
     with pytest.raises(TocsinError, match=LOST):
-        instances.run(**scheduled)
+        instances.run(standby=False)
 
 
 @pytest.mark.parametrize("start", ["earliest", "latest"])
@@ -185,12 +182,6 @@ def test_a_job_with_other_subscriptions_is_refused_before_it_fences_the_first(in
     instances.settings = first
     with pytest.raises(TocsinError, match=f"subscriptions in {first.topics.subscriptions}-other, but"):
         instances.run(standby=False)
-
-
-def test_a_scheduled_run_needs_the_state_topic(instances, monkeypatch):
-    monkeypatch.setattr(preparation, "open_state_topic", lambda *_: None)  # as when an ACL denies it
-    with pytest.raises(TocsinError, match="records its position in the state topic"):
-        instances.run(standby=False, is_scheduled=True)
 
 
 def test_the_marker_has_its_golden_form_and_that_of_0_6_0_is_read(instances):
@@ -236,23 +227,22 @@ def test_a_partition_without_its_offset_and_a_marker_follows_the_table_of_expire
         instances.run(checkpoint=[(0, 0), (20, 25)])
     for checkpoint in ([], [(0,), (20,)]):
         with pytest.raises(TocsinError, match=f"{place}, although .* {LOST}"):
-            instances.run(checkpoint=checkpoint, standby=False, is_scheduled=True)
-    assert instances.run(checkpoint=[(0, 0), (20, 25)], standby=False, is_scheduled=True) == {0: 20, 1: 25}
+            instances.run(checkpoint=checkpoint, standby=False)
+    assert instances.run(checkpoint=[(0, 0), (20, 25)], standby=False) == {0: 20, 1: 25}
     instances.expire_offsets(but={0: 20})
     with pytest.raises(TocsinError, match=f"{place}, although .* {LOST}"):
         instances.run(standby=False, start="latest")
 
 
-@pytest.mark.parametrize("is_scheduled", [True, pytest.param(False, marks=pytest.mark.exhaustive)])
-def test_an_expired_offset_stops_the_job_if_the_partitions_first_micro_batch_was_interrupted(instances, is_scheduled):
+def test_an_expired_offset_stops_the_job_if_the_partitions_first_micro_batch_was_interrupted(instances):
     """The checkpoint alone would suggest a new partition, none of whose events has been delivered."""
     instances.run(to={0: 20, 1: 25})
     instances.expire_offsets(but={0: 20})
     job = {"checkpoint": [(0, 0), (5, 0), (20, 25)], "interrupted": True, "standby": False}
     with pytest.raises(TocsinError, match=r"from offsets \{1: 0\} to \{1: 25\}, was committed"):
-        instances.run(**job, is_scheduled=is_scheduled)
+        instances.run(**job)
     job["checkpoint"] = [(0, 0), (5, 25), (20, 25)]
-    assert instances.run(**job, is_scheduled=is_scheduled) == {0: 20, 1: 25}
+    assert instances.run(**job) == {0: 20, 1: 25}
 
 
 def test_a_partition_that_was_added_after_a_crash_is_not_mistaken_for_an_expired_one(instances):
@@ -260,7 +250,7 @@ def test_a_partition_that_was_added_after_a_crash_is_not_mistaken_for_an_expired
     admin, topic = clients.admin(instances.settings), instances.settings.topics.events
     admin.create_partitions([NewPartitions(topic, 3)])[topic].result(30)
     wait_for(lambda: len(admin.list_topics(topic, 30).topics[topic].partitions) == 3, 30)
-    assert instances.run(standby=False, is_scheduled=True) == {0: 20, 1: 25, 2: 0}
+    assert instances.run(standby=False) == {0: 20, 1: 25, 2: 0}
     instances.expire_offsets(but={0: 20, 1: 25})
     with pytest.raises(TocsinError, match=f"in {topic}:2, although"):
-        instances.run(standby=False, is_scheduled=True)
+        instances.run(standby=False)
