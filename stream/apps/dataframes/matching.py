@@ -111,9 +111,10 @@ def match(
     if isinstance(subscriptions, DataFrame):
         if events.isStreaming:
             raise TocsinError(
-                "a stream would never see changes to a DataFrame of subscriptions; to follow them, call match inside "
-                "foreachBatch, or pass an index directory that Matcher.save or the job keeps up to date; for fixed "
-                "subscriptions, pass a tocsin.Matcher, filled with add_many(subscriptions.toArrow())"
+                "a stream would never see changes to a DataFrame of subscriptions; to follow them, pass an index "
+                "directory that Matcher.save or the job keeps up to date, or read the table and call match inside "
+                "foreachBatch; for fixed subscriptions, pass a tocsin.Matcher, filled with "
+                "add_many(subscriptions.toArrow())"
             )
         subscriptions = build_matcher(subscriptions, limits, on_error)
     suspects = spark_suspects(schema.jsonValue()) if json is None else []

@@ -236,6 +236,26 @@ def test_a_stream_rejects_a_table_of_subscriptions_and_takes_its_copy_in_a_match
     assert ids(match(spark.sql("select 1 as value"), fixed)) == [["one"]]
 
 
+def test_a_stream_follows_a_table_that_each_micro_batch_reads(spark, tmp_path):
+    table, source, found = str(tmp_path / "subscriptions"), tmp_path / "events", []
+    source.mkdir()
+
+    def match_batch(batch, _):
+        found.extend(ids(match(batch, batch.sparkSession.read.parquet(table))))
+
+    writer = spark.readStream.schema("a int").json(str(source)).writeStream.foreachBatch(match_batch)
+    query = writer.option("checkpointLocation", str(tmp_path / "checkpoint")).start()
+    try:
+        for id_ in ("old", "new"):
+            spark.sql(f"select '{id_}' as id, 'a = 1' as filter").write.parquet(table, mode="overwrite")
+            (tmp_path / "next").write_text('{"a": 1}')
+            (tmp_path / "next").rename(source / f"{id_}.json")
+            query.processAllAvailable()
+    finally:
+        query.stop()
+    assert found == [["old"], ["new"]]
+
+
 def test_a_stream_follows_an_index_directory_and_keeps_its_watermark(spark, tmp_path):
     index, source = tmp_path / "index", tmp_path / "events"
     source.mkdir()
