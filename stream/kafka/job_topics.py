@@ -20,7 +20,7 @@ class JobTopics:
     subscriptions, events
         The input topics. Stored offsets are valid only for exactly these topics.
     written
-        The output topics: notifications, dead letters and, if it is in use, the state topic.
+        The output topics: notifications, dead letters and, once they are open, the internal ones.
     more_events
         The event topics after the first.
     """

@@ -171,7 +171,7 @@ def _create(client: AdminClient, settings: Settings, wanted: Mapping[str, dict[s
                 _create(client, settings, {name: others}, partitions)
             elif code != KafkaError.TOPIC_ALREADY_EXISTS:
                 remedy = "change topics.partitions or topics.replication_factor, or create the topic yourself"
-                if code in REFUSED_CONFIGURATION and config:
+                if code in REFUSED_CONFIGURATION and config is not UNCOMPACTED:
                     remedy = f"the brokers must allow {_format_config(config)}; if they do, {remedy}"
                 raise error_type(error.args[0])(
                     f"cannot create the topic {name} with {partitions} partitions and replication factor "

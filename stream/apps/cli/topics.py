@@ -18,8 +18,7 @@ def topics(context: typer.Context, config: ConfigOption = None, overrides: SetOp
     from tocsin.stream.kafka.alert_topic import open_alert_topic
     from tocsin.stream.kafka.clients import BrokerMetadata, connect
     from tocsin.stream.kafka.output_topics import check_output_topics
-    from tocsin.stream.kafka.state_topic import open_state_topic
-    from tocsin.stream.kafka.topics import check_partitions, ensure_topics
+    from tocsin.stream.kafka.topics import check_partitions, ensure_state_topic, ensure_topics
 
     existing = connect(settings)
     ensure_topics(settings)
@@ -31,7 +30,7 @@ def topics(context: typer.Context, config: ConfigOption = None, overrides: SetOp
             print_message(f"created {name}")
     with BrokerMetadata(settings) as ends:
         check_partitions(settings, ends, print_message)
-        open_state_topic(settings, ends)
+        ensure_state_topic(settings)
         try:
             open_alert_topic(settings, ends)
         except TocsinError as error:

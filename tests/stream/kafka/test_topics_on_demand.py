@@ -95,9 +95,9 @@ def test_the_named_repairs_suffice_for_topics_that_were_created_on_demand(fresh)
 
     internal = [f"{fresh.subscriptions}.{kind}-tocsin" for kind in ("state", "alerts")]
     create_on_demand(fresh.bootstrap, fresh.events, fresh.subscriptions, *internal)
-    rejected = fresh("topics")
-    assert (rejected.returncode, repair(rejected.stderr)) == (1, [fresh.subscriptions])
-    warned = fresh("topics")
-    assert (warned.returncode, repair(warned.stderr)) == (0, internal)
+    state, alerts = internal
+    for code, topic in (1, fresh.subscriptions), (1, state), (0, alerts):
+        checked = fresh("topics")
+        assert (checked.returncode, repair(checked.stderr)) == (code, [topic])
     [last] = fresh("topics").stderr.splitlines()
     assert last.endswith(f"--alter --topic {fresh.events} --partitions 2")

@@ -17,6 +17,7 @@ from msgspec.structs import replace
 
 import tocsin
 from tests.support.stream import console
+from tests.support.stream.bare_handlers import LettersOnly
 from tests.support.stream.console import in_process
 from tests.support.stream.own_topics import settings_of_its_own
 from tests.support.waiting import wait_for
@@ -27,6 +28,7 @@ from tocsin.stream.apps.client.reading import topic_watch
 from tocsin.stream.kafka.partitioners import partition_of
 from tocsin.stream.kafka.topics import ensure_topics
 from tocsin.stream.state.index_label import write_label
+from tocsin.stream.state.startup import state_loading
 
 LONG = "a = 1 and b = 2 and c = 3"
 
@@ -175,11 +177,9 @@ def test_pages_follow_the_ids_and_the_labels(job, looking_up):
     assert [one.id for one in client.subscriptions(limit=3, labels=labels)] == ["s01", "s06", "s12"]
 
 
-def test_without_the_state_topic_only_lookups_fail(job, client, while_indexing):
-    uncompacted = f"{job.source}.uncompacted"
-    job.configure(**{"topics.events": uncompacted})
-    ensure_topics(job.settings)
-    job.start(**{"topics.state": uncompacted, "limits.leaves": 2})
+def test_without_the_state_topic_only_lookups_fail(job, client, while_indexing, monkeypatch):
+    monkeypatch.setattr(state_loading, "Changelog", LettersOnly)  # the job's state topic stays behind
+    job.start(**{"topics.state": f"{job.source}.unknown-to-the-client", "limits.leaves": 2})
     while_indexing(client.subscribe, "old", "a = 1", wait=True)
     with pytest.raises(tocsin.ValidationError, match="the job rejected"):
         while_indexing(client.subscribe, "long", LONG, wait=True)
