@@ -10,6 +10,7 @@ from concurrent.futures import ThreadPoolExecutor
 from datetime import UTC, datetime
 from functools import partial
 
+import msgspec
 import numpy as np
 import pytest
 from confluent_kafka.admin import AdminClient, NewPartitions
@@ -185,7 +186,9 @@ def test_without_the_state_topic_only_lookups_fail(job, client, while_indexing, 
         while_indexing(client.subscribe, "long", LONG, wait=True)
     with pytest.raises(tocsin.TocsinError, match=r"does not exist, or is hidden.*tocsin index export"):
         client.get("old")
-    with tocsin.Client(settings=job.settings) as other, pytest.raises(tocsin.TocsinError, match="is behind"):
+    no_index = msgspec.structs.replace(job.settings.job, index_dir=str(job.folder / "elsewhere"))
+    remote = msgspec.structs.replace(job.settings, job=no_index)
+    with tocsin.Client(settings=remote) as other, pytest.raises(tocsin.TocsinError, match="is behind"):
         other.subscriptions()
     while_indexing(client.replace, {"new": "a = 2"}, wait=True)
     assert job.filters() == {"new": "a = 2"}
