@@ -148,7 +148,7 @@ def test_publishing_warns_of_a_stored_form_because_any_filter_may_read_it():
             client.publish_many(padded("JFK  ", pa.string(), "char(5)"))
 
 
-def test_a_type_that_pyarrow_has_no_class_for_is_named():
+def test_an_interval_of_another_kind_is_named():
     """Only other programs create an interval of months, so its format is put into an exported schema."""
     memory, format_ = (ctypes.c_void_p * 9)(), ctypes.create_string_buffer(b"tiM")
     pa.int32()._export_to_c(ctypes.addressof(memory))
