@@ -26,7 +26,7 @@ with tocsin.Client(sys.argv[1], settings={"topics.events": sys.argv[2]}) as clie
 """
 
 
-def test_the_two_projects_differ_only_in_spark():
+def test_the_two_projects_differ_only_in_spark_and_the_jobs_bound_on_the_kafka_client():
     full, skinny = (tomllib.loads((folder / "pyproject.toml").read_text()) for folder in (ROOT, ROOT / "skinny"))
     assert skinny["build-system"] == full["build-system"]
     assert skinny["tool"]["setuptools"] == full["tool"]["setuptools"]
@@ -35,7 +35,8 @@ def test_the_two_projects_differ_only_in_spark():
     assert differing == {"name", "description", "dependencies", "optional-dependencies"}
     extras = skinny["optional-dependencies"]
     spark = extras.pop("spark")
-    assert sorted(skinny["dependencies"] + spark) == sorted(full["dependencies"])
+    unbounded = [one.partition(",<")[0] if one.startswith("confluent-kafka") else one for one in full["dependencies"]]
+    assert sorted(skinny["dependencies"] + spark) == sorted(unbounded)
     assert [requirement.partition(">")[0] for requirement in spark] == ["pyspark", "pandas"]
     extras["demo"][0] = extras["demo"][0].replace("-skinny", "").replace(",spark", "")
     assert extras == {
