@@ -14,7 +14,7 @@ from tocsin.stream.queries.parallelism.idle_advice import IdleAdvice
 from tocsin.stream.queries.parallelism.load import BatchLoad, estimate_shard_reports
 from tocsin.stream.queries.parallelism.piece_size import choose_piece_size
 from tocsin.stream.queries.parallelism.splitter import RangeSplitter
-from tocsin.stream.queries.shard_pass import _run_metered
+from tocsin.stream.spark.task_functions import match_shard
 from tocsin.stream.tasks.rows import SCHEMA, Counts
 from tocsin.stream.tasks.spool import SpoolPlan, inline_share
 
@@ -211,7 +211,7 @@ def test_the_tasks_of_shards_report_their_waits():
         return [batch for batch in batches if not batch.num_rows]
 
     source = iter([records((None, {"x": 1}), (None, {"x": 2}))])
-    [row] = _run_metered(SourceTopics.of("events"), match_nothing, source)
+    [row] = match_shard(SourceTopics.of("events"), match_nothing, source)
     [report] = reports_of([row.select(SCHEMA.names)])
     assert report.records == 2
     report.reading = 3.0
