@@ -7,6 +7,7 @@ from tocsin.stream.base.common.lazy_imports import resolve_lazy_imports
 from tocsin.stream.spark.worker_check import ENGINE
 lazy from tocsin.index.primitives.jit.compilation import await_kernels
 lazy from tocsin.index.segments.storage.directory import SCHEME
+lazy from tocsin.schemas.functions import stems
 lazy from tocsin.stream.base.config.settings import Settings
 lazy from tocsin.stream.records.registry import RegistryClient
 lazy from tocsin.stream.workers.warm_up import rehearse_tasks
@@ -23,6 +24,7 @@ _MODULES = (
     "tocsin.stream.commit.piece_rows",
     "tocsin.stream.commit.task_output",
     "tocsin.stream.workers.shard_merge",
+    "tzdata",
     # The cached code of some kernels refers to these.
     "numba.cpython.numbers",
     "numba.cpython.unicode",
@@ -73,3 +75,4 @@ def import_tasks() -> None:
             resolve_lazy_imports(import_module(name))
     if "registry" in features:
         RegistryClient({"url": "http://127.0.0.1"})  # imports its HTTP library, and connects to nothing
+    stems.version()  # imports PyStemmer, if it is installed

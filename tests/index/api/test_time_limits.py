@@ -8,7 +8,7 @@ import pytest
 from tocsin import Matcher
 from tocsin.index.engines.block.engine import BlockEngine
 from tocsin.index.updates.loading import loader
-from tocsin.schemas.validation.interruptions import raise_if_interrupted
+from tocsin.schemas.interruptions import raise_if_interrupted
 
 MANY = {f"s{number}": f"a = {number}" for number in range(100)} | {"alone": "b glob '*'"}
 

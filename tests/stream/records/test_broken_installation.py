@@ -1,9 +1,12 @@
-"""A module that cannot be imported stops the job with its name. It never turns a valid record into a dead letter."""
+"""A module that cannot be loaded stops the job with its name. It never turns a valid record into a dead letter."""
 
 import ast
 import json
 import subprocess
 import sys
+import zoneinfo
+from dataclasses import replace
+from functools import partial
 from pathlib import Path
 from types import SimpleNamespace
 
@@ -13,6 +16,8 @@ from tests.support.stream.binary_decodings import event_of, plain, register  # n
 from tests.support.stream.worker_records import absorb_task, records
 from tests.support.stream.worker_tasks import letters
 from tocsin.index.engines.block.engine import BlockEngine
+from tocsin.index.segments.content import with_forms
+from tocsin.index.segments.stored_subscriptions import StoredSubscriptions
 from tocsin.schemas.codecs import avro_guards
 from tocsin.schemas.codecs.avro_schemas import RegistryReaders
 from tocsin.schemas.errors import ValidationError
@@ -24,7 +29,14 @@ from tocsin.stream.workers.indexer import index_records
 
 ROOT = Path(__file__).parents[3]
 
-FAILURES = ["import missing_library", "raise ImportError('undefined symbol')", "raise ValueError('size changed')", "]"]
+FAILURES = [
+    "import missing_library",
+    "raise ImportError('undefined symbol')",
+    "raise ValueError('size changed')",
+    "raise ValueError('size changed') from None",
+    "raise ValueError('size changed') from KeyError()",
+    "]",
+]
 
 
 @pytest.fixture(params=FAILURES)
@@ -42,7 +54,7 @@ def decode(filter_):
 
 
 def test_the_guard_passes_a_failed_import(broken):
-    with pytest.raises(DependencyError, match=r"cannot be imported \(\w+Error: .*install Tocsin"):
+    with pytest.raises(DependencyError, match=r"cannot be loaded \(\w+Error: .*install Tocsin"):
         guard_decoder(broken)()
 
 
@@ -65,7 +77,7 @@ def test_a_build_rejects_no_subscription(broken, monkeypatch, tmp_path):
     given = records((b"plain", {"filter": "a = 1"}), (b"rare", {"filter": "a = 2"}))
     answers = list(index_records(absorb_task(tmp_path), iter([given])))
     [failure] = rows.values_of(answers, rows.Kind.FAILED)
-    assert b"cannot be imported" in failure
+    assert b"cannot be loaded" in failure
     assert letters(answers) == []
 
 
@@ -80,13 +92,43 @@ def test_the_decoder_of_subscriptions_fails_before_it_sees_a_record(module):
     assert done.stderr.splitlines()[-1].startswith(f"ModuleNotFoundError: import of tocsin.schemas.{module} halted")
 
 
-def test_a_damaged_stemmer_is_not_taken_for_a_missing_extra(tmp_path, monkeypatch):
-    (tmp_path / "Stemmer.py").write_text("raise ImportError('undefined symbol')")
+@pytest.fixture(params=[*FAILURES, "has_no_version = True"])
+def damaged_stemmer(request, tmp_path, monkeypatch):
+    (tmp_path / "Stemmer.py").write_text(request.param)
     monkeypatch.syspath_prepend(tmp_path)
-    monkeypatch.delitem(sys.modules, "Stemmer", raising=False)
     monkeypatch.setattr(stems, "_package", stems._package.__wrapped__)
-    with pytest.raises(DependencyError, match=r"PyStemmer cannot be imported \(undefined symbol"):
+    sound = sys.modules.pop("Stemmer", None)
+    yield
+    sys.modules.pop("Stemmer", None)
+    if sound is not None:
+        sys.modules["Stemmer"] = sound
+
+
+def test_a_damaged_stemmer_is_not_taken_for_a_missing_extra(damaged_stemmer):
+    with pytest.raises(DependencyError, match="PyStemmer cannot be loaded"):
         decode("stem(with_a_damaged_stemmer, 'english') = 'run'")
+
+
+def test_a_damaged_stemmer_does_not_keep_other_subscriptions_from_merging(damaged_stemmer):
+    stored = replace(StoredSubscriptions.of([decode("a = 1")]), may_stem=False)  # as a segment has them
+    assert with_forms(BlockEngine(), stored).form is not None
+
+
+def test_a_damaged_time_zone_is_not_taken_for_a_bug(tmp_path, request):
+    (tmp_path / "Europe").mkdir()
+    (tmp_path / "Europe" / "Chisinau").write_bytes(b"TZif")
+    instants.zone_names()
+    instants.find_zone.cache_clear()
+    zoneinfo.ZoneInfo.clear_cache(only_keys=["Europe/Chisinau"])
+    request.addfinalizer(partial(zoneinfo.reset_tzpath, zoneinfo.TZPATH))
+    zoneinfo.reset_tzpath([tmp_path])
+    with pytest.raises(DependencyError, match="Europe/Chisinau cannot be loaded"):
+        decode("hour(with_a_damaged_zone, 'Europe/Chisinau') = 7")
+
+
+def test_every_name_of_a_time_zone_loads():
+    """Otherwise a record could stop the job."""
+    assert all(map(instants.find_zone, instants.zone_names()))
 
 
 def test_missing_time_zones_are_not_taken_for_an_unknown_zone(monkeypatch):
@@ -115,6 +157,7 @@ def test_every_broad_handler_of_the_codecs_and_importers_asks_whom_to_blame():
     careless = [
         f"{file.relative_to(ROOT)}:{node.lineno}"
         for file in (ROOT / "schemas").rglob("[!.]*.py")
+        if file.name not in ("blame.py", "pipelines.py")  # neither rejects a record
         for node in ast.walk(ast.parse(file.read_bytes()))
         if isinstance(node, ast.ExceptHandler)
         and ast.unparse(node.type) == "Exception"

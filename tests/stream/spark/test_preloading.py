@@ -28,6 +28,7 @@ ORDER = {"type": "record", "name": "Order", "fields": [{"name": "id", "type": "i
 SUBSCRIPTIONS = [
     {"filter": "id = 7 or note has 'late' or note matches 'a+b'", "scope": "id > 0"},
     {"expression": {"op": "in", "attribute": "id", "values": [7]}},
+    {"filter": "stem(note, 'english') = 'run' and hour(at, 'Europe/Berlin') = 7"},
     {"event_pattern": {"id": [7]}},
     {"bool_query": {"term": {"id": 7}}},
     {"filter": "id > 1", "alert": {"on_change": True, "per": ["id"]}},
