@@ -2,8 +2,12 @@
 
 import json
 from functools import partial
+from io import BytesIO
+from typing import get_args
 
+import fastavro
 import pytest
+from google.protobuf.descriptor_pb2 import FileDescriptorSet
 from msgspec.structs import replace
 
 from tests.e2e.registry import SchemaRegistry
@@ -13,6 +17,7 @@ from tests.support.stream.worker_records import absorb_task, records
 from tests.support.stream.worker_tasks import letters, matched, task_for
 from tocsin.index.segments.shards import Shard
 from tocsin.schemas.codecs.registry.framing import add_registry_prefix
+from tocsin.stream.base.config.kafka_tables import EventFormat
 from tocsin.stream.base.config.settings import load_settings
 from tocsin.stream.spark.heartbeat import beat_batches
 from tocsin.stream.spark.preloading import format_features
@@ -54,17 +59,32 @@ def test_indexing_and_matching_json_import_nothing(tmp_path):
     assert imported == []
 
 
-@pytest.mark.parametrize("format_", ["avro", "avro_registry", "protobuf"])
-def test_matching_a_binary_format_imports_nothing(tmp_path, format_):
-    (tmp_path / "avro").write_text(json.dumps(ORDER))
-    (tmp_path / "protobuf").write_bytes(descriptor_set())
-    schema_file = f"events.schema_file={tmp_path / format_}"
+def write_order(format_, folder, registry):
+    """Return the settings that a format needs, and the order 7 in it."""
+    avro, protobuf, container = b"\x0e", b"\x08\x07", BytesIO()
+    fastavro.writer(container, ORDER, [{"id": 7}], codec="deflate")
+    (folder / "avro").write_text(json.dumps(ORDER))
+    (folder / "protobuf").write_bytes(descriptor_set())
+    [file] = FileDescriptorSet.FromString(descriptor_set()).file
+    message = [f"events.schema_file={folder / 'protobuf'}", "events.message=shop.Order"]
+    url = [f"registry.url={registry.url}"]
+    envelope = {"schema": {"type": "struct", "fields": [{"field": "id", "type": "int32"}]}, "payload": {"id": 7}}
+    protobuf_id = registry.register_protobuf(file.SerializeToString())
+    return {
+        "connect_json": ([], json.dumps(envelope).encode()),
+        "avro": ([f"events.schema_file={folder / 'avro'}"], avro),
+        "avro_container": ([], container.getvalue()),
+        "avro_registry": (url, add_registry_prefix(registry.register(ORDER), avro)),
+        "protobuf": (message, protobuf),
+        "protobuf_delimited": (message, b"\x02" + protobuf),
+        "protobuf_registry": (url, add_registry_prefix(protobuf_id, b"\0" + protobuf)),
+    }[format_]
+
+
+@pytest.mark.parametrize("format_", sorted(set(get_args(EventFormat)) - {"json", "bytes"}))
+def test_matching_another_format_imports_nothing(tmp_path, format_):
     with SchemaRegistry() as registry:
-        given, value = {
-            "avro": ([schema_file], b"\x0e"),
-            "avro_registry": ([f"registry.url={registry.url}"], add_registry_prefix(registry.register(ORDER), b"\x0e")),
-            "protobuf": ([schema_file, "events.message=shop.Order"], b"\x08\x07"),
-        }[format_]
+        given, value = write_order(format_, tmp_path, registry)
         settings = load_settings(None, [f"events.format={format_}", *given], {})
         task = replace(task_for(tmp_path / "index", {"s": "id = 7"}, 1), decoding=event_decoding(settings))
         [found], imported = run_in_new_worker(settings, (task_function(task, None), [records(*[(None, value)] * 100)]))
