@@ -5,17 +5,14 @@
 
 import signal
 from contextlib import closing
-from pathlib import Path
 
 from confluent_kafka.admin import NewPartitions
 
 from tests.e2e.exchange import Exchange
 from tests.e2e.harness import PATIENCE, Client, JobUnderTest, Topics, started
-from tests.support.stream.brokers import Broker
+from tests.support.stream.brokers import OLDEST, Broker
 from tests.support.stream.forced_splits import split_passes, with_forced_splits
 from tests.support.waiting import wait_for
-from tocsin.stream.base.jvm import broker as embedded
-from tocsin.stream.base.jvm import jars
 from tocsin.stream.commit.checkpoint import is_unfinished
 from tocsin.stream.commit.progress import MAX_DRIVER_RECORDS
 from tocsin.stream.kafka import clients
@@ -24,18 +21,14 @@ from tocsin.stream.kafka.topics import ensure_topics
 NANOSECONDS = 1_767_225_600 * 10**9
 KILLS = {"driver": "events.offsets-sent", "tasks": "events.committed", "auto": "events.produced"}
 
-OLD_BROKER_LOCK = str(Path(__file__).with_name("kafka-3.4.1"))
-"""Written by ``jars._lock``, from ``org.apache.kafka:kafka_2.13:3.4.1``."""
-
 
 def test_on_the_embedded_broker(tmp_path):
     with Broker(properties=f"log.message.timestamp.after.max.ms={2**63 - 1}\n") as broker:
         kill_in_each_mode(broker.bootstrap_servers, tmp_path)
 
 
-def test_on_an_older_broker(tmp_path, monkeypatch):
-    monkeypatch.setattr(embedded, "broker_jars", lambda: jars._fetch(jars._locked(OLD_BROKER_LOCK), None))
-    with Broker() as broker:
+def test_on_an_older_broker(tmp_path):
+    with Broker(release=OLDEST) as broker:
         kill_in_each_mode(broker.bootstrap_servers, tmp_path)
 
 

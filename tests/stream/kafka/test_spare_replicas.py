@@ -9,14 +9,11 @@ from confluent_kafka import KafkaError, KafkaException
 from confluent_kafka.admin import NewTopic
 
 from tests.faults.cluster import started_cluster
-from tests.spark_versions.kills import OLD_BROKER_LOCK
-from tests.support.stream.brokers import Broker
+from tests.support.stream.brokers import OLDEST, Broker
 from tests.support.stream.router import Router
 from tests.support.stream.routing import Record
 from tests.support.waiting import wait_for
 from tocsin.stream.base.config.settings import load_settings
-from tocsin.stream.base.jvm import broker as embedded
-from tocsin.stream.base.jvm import jars
 from tocsin.stream.kafka import client_config, spare_replicas, topic_descriptions
 from tocsin.stream.kafka.destinations import explain_blockage
 from tocsin.stream.kafka.spare_replicas import SpareReplicaCheck
@@ -80,8 +77,7 @@ def test_a_single_new_broker_serves_a_topic_that_asks_for_two_replicas_and_needs
 @pytest.mark.exhaustive
 @pytest.mark.parametrize("mode", ["driver", "tasks"])
 def test_a_topic_with_fewer_replicas_than_an_old_broker_needs_stops_no_other(monkeypatch, mode):
-    monkeypatch.setattr(embedded, "broker_jars", lambda: jars._fetch(jars._locked(OLD_BROKER_LOCK), None))
-    with Broker() as broker:
+    with Broker(release=OLDEST) as broker:
         router = Router(broker.bootstrap_servers, f"job.commit={mode}", "topics.leader_wait_seconds=1")
         router.create(short=TWO_IN_SYNC, sound={})
         with router.start():

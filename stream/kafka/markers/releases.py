@@ -1,0 +1,49 @@
+"""Tells whether the brokers are known to be older than the first release that drops markers."""
+
+import time
+
+from confluent_kafka import KafkaException
+from confluent_kafka.admin import AdminClient, ConfigResource, ResourceType
+
+from tocsin.stream.base.common.threads import start_thread
+from tocsin.stream.kafka import clients
+
+OF_EVERY_RELEASE, SINCE_4_3 = "transaction.state.log.load.buffer.size", "cordoned.log.dirs"
+"""Properties of a broker. A service that hides the first one may hide the second too."""
+
+ANSWER_SECONDS = 2.0
+
+FRESH_SECONDS = 20.0
+"""Brokers are upgraded while jobs run, and that is when partitions lose their leaders."""
+
+
+class Releases:
+    """The latest knowledge about the brokers. Any thread may use it."""
+
+    def __init__(self, admin: AdminClient) -> None:
+        self._admin = admin
+        self._are_old = False
+        self._asked_at = time.monotonic()
+        self._ask()
+
+    def may_drop_markers(self) -> bool:
+        """Return the answer at once, and renew it in the background if it is stale."""
+        if time.monotonic() - self._asked_at > FRESH_SECONDS:
+            self._asked_at = time.monotonic()
+            start_thread("broker-releases", self._ask)
+        return not self._are_old
+
+    def _ask(self) -> None:
+        admin = self._admin
+        try:
+            admin.poll(0)  # or its log lines would pile up
+            nodes = admin.describe_cluster(request_timeout=ANSWER_SECONDS).result().nodes
+            brokers = [ConfigResource(ResourceType.BROKER, str(node.id)) for node in nodes]
+            # A request can name only one broker.
+            answers = [admin.describe_configs([one], request_timeout=ANSWER_SECONDS)[one] for one in brokers]
+            configs = [answer.result() for answer in answers]
+        except KafkaException as error:
+            if error.args[0].code() not in clients.TRANSIENT_ERRORS:
+                self._are_old = False
+        else:
+            self._are_old = bool(configs) and all(OF_EVERY_RELEASE in one and SINCE_4_3 not in one for one in configs)

@@ -1,0 +1,347 @@
+"""On a Kafka that drops the markers of partitions without a leader, each transaction keeps its own outcome.
+
+Every job here has TLS and exactly the ACLs of the manual, unless it is created with ``may_read``.
+"""
+
+import itertools
+import time
+import uuid
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack, closing
+
+import msgspec
+import pytest
+import trustme
+from confluent_kafka import Consumer, Producer, TopicPartition
+from confluent_kafka.admin import AclOperation, ResourceType
+
+from tests.e2e import secure
+from tests.support.ports import free_ports
+from tests.support.stream.broker_pair import FIRST, SECOND, BrokerPair, coordinator_of
+from tests.support.stream.brokers import NEWEST
+from tests.support.stream.committed_records import committed
+from tests.support.stream.router import Router
+from tests.support.waiting import wait_for
+from tocsin.schemas.errors import TocsinError
+from tocsin.stream.base.config.query_names import state_topic_of
+from tocsin.stream.base.config.settings import load_settings
+from tocsin.stream.commit import failpoints
+from tocsin.stream.commit.fallback import Fallback
+from tocsin.stream.commit.run_claim import task_id
+from tocsin.stream.kafka import client_config, clients
+from tocsin.stream.kafka.markers import guard, inquiry
+from tocsin.stream.kafka.markers.coordinators import Coordinators
+from tocsin.stream.kafka.markers.guard import MarkerGuard, describe_holds
+from tocsin.stream.kafka.markers.java_client import RequestFailed
+from tocsin.stream.tasks import rows
+from tocsin.stream.tasks.rows import Kind
+
+pytestmark = pytest.mark.slow
+
+SECURITY = """
+listener.name.secure.sasl.enabled.mechanisms=PLAIN
+listener.name.secure.plain.sasl.jaas.config=\\
+  org.apache.kafka.common.security.plain.PlainLoginModule required user_job="secret";
+listener.name.secure.ssl.keystore.type=PEM
+listener.name.secure.ssl.keystore.location={keystore}
+authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer
+super.users=User:ANONYMOUS
+"""
+
+READ, WRITE = AclOperation.READ, AclOperation.WRITE
+
+both_outcomes = pytest.mark.parametrize("commits", [True, False], ids=["commit", "abort"])
+
+
+@pytest.fixture(scope="module")
+def pair(tmp_path_factory):
+    folder, authority = tmp_path_factory.mktemp("pair"), trustme.CA()
+    own = authority.issue_cert("localhost", key_type=trustme.KeyType.RSA)
+    authority.cert_pem.write_to_path(folder / "authority.pem")
+    (folder / "keystore.pem").write_bytes(secure._pkcs8(own.private_key_pem.bytes()) + own.cert_chain_pems[0].bytes())
+    listeners = [{"SECURE": (port, f"localhost:{port}")} for port in free_ports(2)]
+    with BrokerPair(folder, NEWEST, SECURITY.format(keystore=folder / "keystore.pem"), listeners, "SASL_SSL") as pair:
+        pair.login = [
+            f"kafka.bootstrap_servers={listeners[0]['SECURE'][1]}",
+            "kafka.client.security.protocol=SASL_SSL",
+            "kafka.client.sasl.mechanism=PLAIN",
+            "kafka.client.sasl.username=job",
+            "kafka.client.sasl.password=secret",
+            f"kafka.client.ssl.ca.location={folder / 'authority.pem'}",
+        ]
+        yield pair
+
+
+class Job(Router):
+    """A job's producers. The second broker has its ``notifications``, its ``offsets``, or the topic of a ``tenant``."""
+
+    def __init__(self, pair, second_has, route, may_read, overrides):
+        names = (f"j{uuid.uuid4().hex[:8]}" for _ in itertools.count())
+        wanted = [SECOND if second_has == "offsets" else FIRST, FIRST, FIRST, FIRST]
+        groups = "events", "subscriptions", "events-markers", "tasks-markers"
+        self.name = name = next(one for one in names if [coordinator_of(f"{one}-{own}") for own in groups] == wanted)
+        kinds = "events", "subscriptions", "notifications", "dead_letters"
+        given = [f"job.name={name}", *(f"topics.{kind}={name}-{kind}" for kind in kinds), *overrides]
+        given += [f"job.commit={route}", *[f"topics.outputs={name}.*"] * (second_has == "tenant")]
+        self.settings = load_settings(None, given + pair.login, {})
+        self.plain = load_settings(None, [*given, f"kafka.bootstrap_servers={pair.first.bootstrap_servers}"], {})
+        self.pair, self.route, self.offset, self.executor, self.stack = pair, route, 0, {}, ExitStack()
+        self.fallback = Fallback()
+        self.topic = f"{name}.tenant" if second_has == "tenant" else self.settings.topics.notifications
+        for topic in {*(f"{name}-{kind}" for kind in kinds), state_topic_of(self.settings), self.topic}:
+            pair.create(topic, [SECOND if topic == self.topic and second_has != "offsets" else FIRST])
+        self._grant(may_read)
+
+    def _grant(self, may_read):
+        topics = self.settings.topics
+        rules = [*secure.topic(topics.events, READ), *secure.topic(topics.subscriptions, READ)]
+        rules += secure.topic(state_topic_of(self.settings), READ, WRITE)
+        for topic in {self.topic, topics.notifications, topics.dead_letters}:
+            rules += secure.topic(topic, WRITE, *[READ] * may_read)
+        rules.append(secure.prefixed(ResourceType.GROUP, f"{self.name}-", READ))
+        rules.append(secure.prefixed(ResourceType.TRANSACTIONAL_ID, f"{self.name}-", WRITE))
+        for answer in self.pair.admin.create_acls([secure._binding("job", rule) for rule in rules]).values():
+            answer.result(30)
+        time.sleep(0.3)  # both brokers apply them
+
+    def start(self):
+        """Stop the earlier run, and start another."""
+        self.stack.close()
+        self.stack.enter_context(super().start())
+        if self.tasks is not None:
+            self.stack.callback(self.tasks._claim.close)
+            self.stack.callback(self.tasks._claim._output.close)
+
+    def send(self, text):
+        value = text.encode()
+        if self.topic == self.settings.topics.notifications:
+            return self.commit(rows.record_batch(Kind.NOTIFICATION, [b"key"], [value]))
+        return self.commit(
+            rows.record_batch(Kind.NOTIFICATION_WITH_TOPIC, [b"key"], [msgspec.msgpack.encode((self.topic, [], value))])
+        )
+
+    def open_transaction(self, text, name=None, offset=None, topic=None):
+        """Write as an earlier run or task would, and return its producer."""
+        producer = Producer(client_config.transactional_producer(self.plain, name or f"{self.name}-events"))
+        producer.init_transactions(30)
+        producer.begin_transaction()
+        producer.produce(topic or self.topic, text.encode())
+        assert producer.flush(30) == 0
+        if offset is not None:
+            group = self.stack.enter_context(
+                closing(Consumer(client_config.group_reader(self.plain, f"{self.name}-events")))
+            )
+            place = TopicPartition(self.settings.topics.events, 0, offset)
+            producer.send_offsets_to_transaction([place], group.consumer_group_metadata(), 30)
+        return producer
+
+    def drop_marker(self, text, commits, name=None, offset=None):
+        producer = self.open_transaction(text, name, offset)
+        with self.pair.second_away():
+            end(producer, commits)
+
+    def is_stable(self):
+        with clients.BrokerMetadata(self.plain) as ends:
+            return ends.of(self.topic) == ends.of_all_records(self.topic)
+
+    def texts(self):
+        return [record.value().decode() for record in committed(self.plain, self.topic)]
+
+
+def end(producer, commits):
+    (producer.commit_transaction if commits else producer.abort_transaction)(30)
+    time.sleep(0.3)  # the coordinator turns to the markers after it has answered
+
+
+@pytest.fixture
+def new_job(pair, monkeypatch):
+    monkeypatch.setattr(guard, "NOTICE_SECONDS", 0.5)
+    monkeypatch.setattr(guard, "PATIENT_SECONDS", 0.2)
+    with ExitStack() as stack:
+
+        def create(second_has="notifications", route="driver", may_read=False, overrides=()):
+            job = Job(pair, second_has, route, may_read, overrides)
+            stack.callback(job.stack.close)
+            return job
+
+        yield create
+
+
+@pytest.fixture
+def repairs(monkeypatch):
+    """The ids that have been repaired."""
+    names, run = [], inquiry.run_repairs
+
+    def record(coordinators, planned):
+        names.extend(repair.seen.name for repair in planned)
+        return run(coordinators, planned)
+
+    monkeypatch.setattr(inquiry, "run_repairs", record)
+    return names
+
+
+def away_at(job, monkeypatch, place):
+    """Take the second broker away at a failpoint, once the records are stored. Closing the result brings it back."""
+    outage, ends = job.stack.enter_context(ExitStack()), job.stack.enter_context(clients.BrokerMetadata(job.plain))
+    before, places = ends.of_all_records(job.topic), [place]
+
+    def reach(reached):
+        if reached in places:
+            places.clear()
+            wait_for(lambda: ends.of_all_records(job.topic) != before, 30)
+            time.sleep(0.2)  # for the acknowledgement
+            outage.enter_context(job.pair.second_away())
+
+    monkeypatch.setattr(failpoints, "reach", reach)
+    return outage
+
+
+def test_only_brokers_before_4_3_need_no_guard(pair, broker):
+    for servers, is_needed in (broker.bootstrap_servers, False), (pair.first.bootstrap_servers, True):
+        with closing(MarkerGuard(load_settings(None, [f"kafka.bootstrap_servers={servers}"], {}), "id")) as own:
+            assert own.is_needed == is_needed
+
+
+def test_without_the_guard_the_next_transaction_decides(new_job):
+    """If this fails on a newer release, that one has the fix."""
+    job = new_job()
+    job.drop_marker("aborted", commits=False)
+    end(job.open_transaction("next"), commits=True)
+    assert job.texts() == ["aborted", "next"]
+
+
+@both_outcomes
+@pytest.mark.parametrize("may_read", [False, True], ids=["manual", "may read"])
+def test_a_start_repeats_the_marker_of_the_last_run(new_job, commits, may_read):
+    job = new_job(may_read=may_read)
+    job.drop_marker("old", commits)
+    job.start()
+    assert job.is_stable()
+    job.send("new")
+    assert job.texts() == ["old"] * commits + ["new"]
+
+
+@both_outcomes
+def test_a_start_repeats_the_marker_of_the_offsets(new_job, commits):
+    job = new_job("offsets")
+    job.drop_marker("old", commits, offset=7)
+    job.start()
+    assert (job.output.committed, job.texts()) == (({0: 7}, ["old"]) if commits else ({}, []))
+
+
+def test_a_start_fences_an_ongoing_transaction_without_waiting_for_its_timeout(new_job):
+    job = new_job(overrides=["job.transaction_timeout_ms=900000"])
+    job.open_transaction("old", offset=7)
+    job.start()
+    job.send("new")
+    assert job.texts() == ["new"]
+
+
+def test_a_start_during_the_outage_is_held_and_says_why(new_job):
+    job = new_job()
+    job.open_transaction("old")
+    with ThreadPoolExecutor(1) as pool:
+        with job.pair.second_away():
+            start = pool.submit(job.start)
+            wait_for(lambda: describe_holds(job.settings), 60)
+            assert f"a leader is missing in the topic {job.topic}" in describe_holds(job.settings)[0]
+        start.result()
+    job.send("new")
+    assert (job.texts(), describe_holds(job.settings)) == (["new"], [])
+
+
+@pytest.mark.parametrize("route", ["driver", "auto"])
+def test_a_commit_becomes_visible_without_a_further_transaction(new_job, monkeypatch, route):
+    job = new_job(route=route)
+    job.start()
+    with away_at(job, monkeypatch, "events.offsets-sent" if route == "driver" else "task.offsets-sent"):
+        job.send("first")
+        wait_for(lambda: describe_holds(job.settings), 60)
+    assert job.texts() == ["first"]
+    job.send("second")
+    assert (job.texts(), job.fallback.failure) == (["first", "second"], None)
+
+
+@both_outcomes
+@pytest.mark.parametrize("attempt", ["first", "later"])
+def test_a_task_leaves_the_open_records_of_another_attempt_to_the_driver(new_job, monkeypatch, commits, attempt):
+    job = new_job(route="tasks", overrides=["job.transaction_timeout_ms=20000"])
+    job.start()
+    name, attempts = task_id(job.settings, job.settings.topics.events, 0), [attempt == "first"]
+    job.tasks._claim.guard.wait()
+    job.drop_marker("old", commits, name, offset=1)
+    monkeypatch.setattr("tocsin.stream.commit.task_output._is_first_attempt", lambda: not attempts or attempts.pop())
+    job.send("repeated")
+    assert job.texts() == ["old" if commits else "repeated"]
+
+
+@pytest.mark.parametrize("step", ["add_partitions", "end"])
+def test_the_next_start_finishes_an_interrupted_commit(new_job, monkeypatch, step):
+    job = new_job()
+    job.drop_marker("old", commits=True)
+
+    def die(*arguments):
+        raise ZeroDivisionError
+
+    with monkeypatch.context() as patch:
+        patch.setattr(Coordinators, step, die)
+        with pytest.raises(ZeroDivisionError):
+            job.start()
+    job.start()
+    assert job.texts() == ["old"]
+
+
+def test_two_starts_at_once_keep_a_commit(new_job):
+    job = new_job()
+    job.drop_marker("old", commits=True)
+    scope = guard.Scope(frozenset([job.topic]))
+    guards = [job.stack.enter_context(closing(MarkerGuard(job.settings, f"{job.name}-events"))) for _ in range(2)]
+    with ThreadPoolExecutor(2) as pool:
+        list(pool.map(lambda one: one.take([f"{job.name}-events"], scope, lambda: None), guards))
+    assert job.texts() == ["old"]
+
+
+def test_without_java_the_id_stays_held(new_job, monkeypatch):
+    job = new_job()
+    job.drop_marker("old", commits=True)
+
+    def fail(*arguments):
+        raise RequestFailed("no JVM")
+
+    with monkeypatch.context() as patch:
+        patch.setattr(Coordinators, "describe", fail)
+        patch.setattr(guard, "HOLD_SECONDS", 1)
+        with pytest.raises(TocsinError, match=r"a transaction is open in the topic .* \(no JVM\).*do not abort"):
+            job.start()
+    job.start()
+    assert job.texts() == ["old"]
+
+
+def test_the_transaction_of_another_producer_causes_no_repair(new_job, repairs):
+    job = new_job(overrides=["job.transaction_timeout_ms=900000"])
+    with job.pair.second_away():
+        pass  # so the topic has had another leader epoch
+    job.start()
+    other = job.open_transaction("other", "another-producer")
+    job.send("first")
+    job.send("second")
+    end(other, commits=True)
+    assert (job.texts(), repairs) == (["other", "first", "second"], [])
+
+
+@both_outcomes
+@pytest.mark.parametrize("route", ["driver", "tasks"])
+def test_a_job_goes_on_without_a_destination_and_remembers_its_outcome(new_job, commits, route):
+    job = new_job("tenant", route, overrides=["topics.leader_wait_seconds=0.1"])
+    name = task_id(job.settings, job.settings.topics.events, 0) if route == "tasks" else None
+    producer = job.open_transaction("old", name)
+    with job.pair.second_away():
+        end(producer, commits)
+        job.start()
+        assert job.send("lost") == {"destination.unavailable": 1}
+        job.stack.close()
+    later = job.open_transaction("later", name, topic=job.settings.topics.notifications)
+    end(later, not commits)  # the coordinator now has the other outcome
+    job.start()
+    assert job.send("new") == {}
+    assert job.texts() == ["old"] * commits + ["new"]
