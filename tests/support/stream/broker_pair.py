@@ -29,16 +29,15 @@ broker.heartbeat.interval.ms=300
 class BrokerPair:
     """The first broker is the controller and coordinates all transactions. The second one can be taken away.
 
-    ``listeners`` has for each broker the port of each further listener, and the address that it advertises.
+    ``listeners`` has the further ones of each broker; see `listener_properties`.
     """
 
     def __init__(self, folder, release=None, properties="", listeners=({}, {}), protocol="PLAINTEXT"):
         [controller], cluster = free_ports(1), new_cluster_id()
-        names = "".join(f",{name}:{protocol}" for name in listeners[0])
-        both = BOTH % controller + f"listener.security.protocol.map=CLIENT:PLAINTEXT,CONTROLLER:PLAINTEXT{names}\n"
+        both = BOTH % controller
         own = (
-            _listeners(listeners[0], f",CONTROLLER://{HOST}:{controller}"),
-            _listeners(listeners[1]) + f"process.roles=broker\nnode.id={SECOND}\n",
+            listener_properties(listeners[0], protocol, f",CONTROLLER://{HOST}:{controller}"),
+            listener_properties(listeners[1], protocol, "") + f"process.roles=broker\nnode.id={SECOND}\n",
         )
         self.first, self.second = (
             Broker(folder / f"broker-{node}", properties=both + lines + properties, release=release, cluster_id=cluster)
@@ -91,7 +90,13 @@ def coordinator_of(group):
     return OFFSET_LEADERS[min(code, 2**32 - code) % len(OFFSET_LEADERS)]
 
 
-def _listeners(further, controller=""):
+def listener_properties(further, protocol="PLAINTEXT", controller=",CONTROLLER://{host}:{controller_port}"):
+    """Return the properties of a broker with further listeners: for each name, its port and its advertised address."""
     bound = "".join(f",{name}://{HOST}:{port}" for name, (port, _) in further.items())
     advertised = "".join(f",{name}://{address}" for name, (_, address) in further.items())
-    return f"listeners=CLIENT://{{host}}:{{port}}{bound}{controller}\nadvertised.listeners=CLIENT://{{host}}:{{port}}{advertised}\n"
+    protocols = "".join(f",{name}:{protocol}" for name in further)
+    return (
+        f"listeners=CLIENT://{{host}}:{{port}}{bound}{controller}\n"
+        f"advertised.listeners=CLIENT://{{host}}:{{port}}{advertised}\n"
+        f"listener.security.protocol.map=CLIENT:PLAINTEXT,CONTROLLER:PLAINTEXT{protocols}\n"
+    )
