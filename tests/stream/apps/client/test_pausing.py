@@ -99,14 +99,16 @@ def test_four_clients_pause_different_ids_at_once(job, client):
     assert [one.id for one in client.subscriptions() if not one.paused] == ["s"]
 
 
-def test_a_pause_is_repeated_if_another_client_aborts_it(job, client, monkeypatch):
+@pytest.mark.parametrize("is_sending", [False, True])
+def test_a_pause_is_repeated_if_another_client_aborts_it(job, client, monkeypatch, is_sending):
     send = Transactions.send
 
     def send_and_lose_the_id(transactions, writes):
         monkeypatch.undo()
-        positions = send(transactions, writes)
+        send(transactions, writes)
         Transactions(client.connection, "edit")
-        return positions
+        if is_sending:
+            send(transactions, writes)
 
     monkeypatch.setattr(Transactions, "send", send_and_lose_the_id)
     client.pause("s")
@@ -114,7 +116,7 @@ def test_a_pause_is_repeated_if_another_client_aborts_it(job, client, monkeypatc
     assert client.get("s").paused
 
 
-@pytest.mark.parametrize("later_records", [0, 3])
+@pytest.mark.parametrize("later_records", [0, 3, 50_000])
 def test_a_fenced_producer_is_released(client, later_records):
     def lose_the_id():
         transactions, write = Transactions(client.connection, "edit"), Write(b"s", None, [])

@@ -7,7 +7,7 @@ import pytest
 
 import tocsin
 from tocsin.stream.apps.client.lookup import compaction
-from tocsin.stream.apps.client.writing import replacement, turns
+from tocsin.stream.apps.client.writing import replacement
 from tocsin.stream.apps.client.writing.transaction import Transactions, Write
 from tocsin.stream.kafka.partitioners import partition_of
 
@@ -173,11 +173,12 @@ def test_an_interrupted_replacement_changes_nothing(job, client, while_indexing,
     assert job.filters() == OLD
 
     hung = Transactions(client.connection, "import")
+    job.configure(**{"job.transaction_timeout_ms": 1000})
 
     def overtaken():
-        with hung.transaction():
+        with hung.transaction(), tocsin.Client(settings=job.settings) as impatient:
             hung.send([Write(b"s0", None, [])])
-            while_indexing(client.replace, OLD | {"added": "a = 1"}, wait=True)
+            impatient.replace(OLD | {"added": "a = 1"}, wait=False)
 
     with pytest.raises(tocsin.TocsinError, match="another import has started"):
         overtaken()
@@ -226,23 +227,24 @@ def test_an_aborted_replacement_is_repeated_unless_another_has_changed_its_ids(j
     send = Transactions.send
 
     def overtake_with(prefix):
-        def send_and_be_overtaken(transactions, writes):
+        def be_overtaken_and_send(transactions, writes):
             monkeypatch.setattr(Transactions, "send", send)
-            positions = send(transactions, writes)
             client.replace({f"{prefix}x": "a = 1"}, prefix=prefix)
-            return positions
+            send(transactions, writes)
 
-        monkeypatch.setattr(Transactions, "send", send_and_be_overtaken)
+        monkeypatch.setattr(Transactions, "send", be_overtaken_and_send)
 
-    monkeypatch.setattr(turns, "PATIENCE_SECONDS", 0.05)
     job.start()
     overtake_with("b/")
     client.replace({"a/first": "a = 1"}, prefix="a/")
     overtake_with("a/inner/")
     with pytest.raises(tocsin.ConflictError, match="another replacement has changed ids that start with 'a/'"):
         client.replace({"a/second": "a = 1"}, prefix="a/")
+    overtake_with("c/")
+    with pytest.raises(tocsin.ConflictError, match="another replacement has changed subscriptions"):
+        client.replace({"all": "a = 1"})
     job.catch_up()
-    assert job.filters().keys() == {"a/first", "a/inner/x", "b/x"}
+    assert job.filters().keys() == {"a/first", "a/inner/x", "b/x", "c/x"}
 
 
 @pytest.mark.parametrize(("prefix", "id_"), [("team1/", "team10/a"), ("team1", "team1/a"), ("", "a")])
