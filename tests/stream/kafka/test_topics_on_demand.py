@@ -6,7 +6,7 @@ from contextlib import suppress
 
 import pytest
 from confluent_kafka import KafkaException, Producer
-from confluent_kafka.admin import AdminClient
+from confluent_kafka.admin import AdminClient, NewPartitions
 
 import tocsin
 from tests.e2e.harness import set_topic_config
@@ -101,3 +101,8 @@ def test_the_named_repairs_suffice_for_topics_that_were_created_on_demand(fresh)
         assert (checked.returncode, repair(checked.stderr)) == (code, [topic])
     [last] = fresh("topics").stderr.splitlines()
     assert last.endswith(f"--alter --topic {fresh.events} --partitions 2")
+
+    admin = AdminClient({"bootstrap.servers": fresh.bootstrap})
+    admin.create_partitions([NewPartitions(fresh.subscriptions, 2)])[fresh.subscriptions].result(PATIENCE)
+    wait_for(lambda: repair(fresh("topics").stderr) == [fresh.subscriptions], PATIENCE, "timestamps now matter")
+    assert fresh("topics").stderr.splitlines() == [last]
