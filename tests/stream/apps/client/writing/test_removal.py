@@ -1,12 +1,14 @@
 """A removal reaches the records of every producer, and never a subscription that is written after it."""
 
 import time
+from contextlib import ExitStack
 
 import pytest
 from msgspec.structs import replace
 
 import tocsin
 from tests.e2e.harness import set_topic_config
+from tests.support.stream.indexing import Indexing
 from tocsin.stream.kafka.partitioners import partition_of
 from tocsin.stream.records.entries import decode_entry
 
@@ -79,3 +81,20 @@ def test_a_fixed_partitioner_gets_one_tombstone(job):
         receipt = client.unsubscribe("s")
     assert [part for part in (0, 1) if job.records(job.source, part)] == [partition_of(b"s", "murmur2", 2)]
     assert receipt == tocsin.Receipt(job.source, partition_of(b"s", "murmur2", 2), 0)
+
+
+def test_a_removal_writes_one_entry_however_many_partitions_there_are(broker, tmp_path):
+    job = Indexing(broker.bootstrap_servers, tmp_path, partitions=12)
+    job.start()
+    with ExitStack() as stack, tocsin.Client(settings=job.settings) as client:
+        stack.callback(job.stop)
+        client.subscribe_many(dict.fromkeys(IDS, "n = 1"))
+        job.catch_up()
+        before = job.ends.of_all_records(job.state_topic)[0]
+        for id_ in IDS:
+            client.unsubscribe(id_)
+        job.catch_up()
+    written = [one.key().decode(errors="replace") for one in job.records(job.state_topic, 0, before)]
+    assert [id_ for id_ in sorted(written) if id_ in IDS] == IDS
+    assert job.filters() == {}
+    assert [(entry.can_expire, len(entry.read)) for entry in entries(job).values()] == [(True, 12)] * len(IDS)
