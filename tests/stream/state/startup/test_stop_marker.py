@@ -184,6 +184,30 @@ def test_a_job_with_other_subscriptions_is_refused_before_it_fences_the_first(in
         instances.run(standby=False)
 
 
+def test_a_job_with_the_same_name_and_only_other_topics_is_refused_too(instances):
+    instances.run(standby=False)
+    first = instances.settings
+    with closing(TransactionalOutput(first, "events", first.topics.events, 2)) as running:
+        instances.use_topics(events=f"{first.topics.events}-other", subscriptions=f"{first.topics.subscriptions}-other")
+        with pytest.raises(TocsinError, match=f"subscriptions in {first.topics.subscriptions}, but .* job.name"):
+            instances.run(standby=False)
+        running.begin_at({0: 21, 1: 25})
+
+    second, instances.settings = instances.settings, first
+    instances.set_offsets({0: 21, 1: 25})  # as the command in the message does
+    instances.settings = second
+    assert instances.run(standby=False) == {0: 0, 1: 0}
+
+
+def test_offsets_that_a_job_left_behind_before_it_moved_all_its_topics_do_not_stop_it(instances):
+    first = instances.settings
+    instances.use_topics(events=f"{first.topics.events}-new", subscriptions=f"{first.topics.subscriptions}-new")
+    instances.run(standby=False)
+    with closing(TransactionalOutput(first, "events", first.topics.events, 2)) as earlier:
+        earlier.begin_at({0: 20, 1: 25})
+    assert instances.run(standby=False) == {0: 0, 1: 0}
+
+
 def test_the_marker_has_its_golden_form_and_that_of_0_6_0_is_read(instances):
     settings, topic = instances.settings, state_topic_of(instances.settings)
     instances.run(to={0: 20, 1: 25}, stops_cleanly=True)
