@@ -6,6 +6,7 @@ from confluent_kafka import KafkaException
 from confluent_kafka.admin import AdminClient, ConfigResource, ResourceType
 
 from tocsin.stream.base.common.threads import start_thread
+from tocsin.stream.base.config.settings import Settings
 from tocsin.stream.kafka import clients
 
 OF_EVERY_RELEASE, SINCE_4_3 = "transaction.state.log.load.buffer.size", "cordoned.log.dirs"
@@ -15,6 +16,11 @@ ANSWER_SECONDS = 2.0
 
 FRESH_SECONDS = 20.0
 """Brokers are upgraded while jobs run, and that is when partitions lose their leaders."""
+
+
+def may_drop_markers(settings: Settings) -> bool:
+    """Ask the brokers once."""
+    return Releases(clients.admin(settings)).may_drop_markers()
 
 
 class Releases:

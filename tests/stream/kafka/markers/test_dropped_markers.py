@@ -8,6 +8,7 @@ import time
 import uuid
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, closing
+from types import SimpleNamespace
 
 import msgspec
 import pytest
@@ -15,6 +16,7 @@ import trustme
 from confluent_kafka import Consumer, Producer, TopicPartition
 from confluent_kafka.admin import AclOperation, ResourceType
 
+import tocsin
 from tests.e2e import secure
 from tests.support.ports import free_ports
 from tests.support.stream.broker_pair import FIRST, SECOND, BrokerPair, coordinator_of
@@ -23,16 +25,22 @@ from tests.support.stream.committed_records import committed
 from tests.support.stream.router import Router
 from tests.support.waiting import wait_for
 from tocsin.schemas.errors import TocsinError
+from tocsin.stream.apps.client.connection import Connection
+from tocsin.stream.apps.client.writing import turns
+from tocsin.stream.apps.client.writing.transaction import Write
 from tocsin.stream.base.config.query_names import state_topic_of
 from tocsin.stream.base.config.settings import load_settings
 from tocsin.stream.commit import failpoints
 from tocsin.stream.commit.fallback import Fallback
 from tocsin.stream.commit.run_claim import task_id
+from tocsin.stream.driver.blockage_watch import BlockageWatch
 from tocsin.stream.kafka import client_config, clients
 from tocsin.stream.kafka.markers import guard, inquiry
 from tocsin.stream.kafka.markers.coordinators import Coordinators
 from tocsin.stream.kafka.markers.guard import MarkerGuard, describe_holds
 from tocsin.stream.kafka.markers.java_client import RequestFailed
+from tocsin.stream.monitoring.endpoint import JobState
+from tocsin.stream.monitoring.instruments import Instruments
 from tocsin.stream.tasks import rows
 from tocsin.stream.tasks.rows import Kind
 
@@ -73,7 +81,7 @@ def pair(tmp_path_factory):
 
 
 class Job(Router):
-    """A job's producers. The second broker has its ``notifications``, its ``offsets``, or the topic of a ``tenant``."""
+    """A job's producers. The second broker has ``notifications``, ``subscriptions``, ``offsets`` or a ``tenant``."""
 
     def __init__(self, pair, second_has, route, may_read, overrides):
         names = (f"j{uuid.uuid4().hex[:8]}" for _ in itertools.count())
@@ -87,7 +95,8 @@ class Job(Router):
         self.plain = load_settings(None, [*given, f"kafka.bootstrap_servers={pair.first.bootstrap_servers}"], {})
         self.pair, self.route, self.offset, self.executor, self.stack = pair, route, 0, {}, ExitStack()
         self.fallback = Fallback()
-        self.topic = f"{name}.tenant" if second_has == "tenant" else self.settings.topics.notifications
+        own = {"tenant": f"{name}.tenant", "subscriptions": self.settings.topics.subscriptions}
+        self.topic = own.get(second_has, self.settings.topics.notifications)
         for topic in {*(f"{name}-{kind}" for kind in kinds), state_topic_of(self.settings), self.topic}:
             pair.create(topic, [SECOND if topic == self.topic and second_has != "offsets" else FIRST])
         self._grant(may_read)
@@ -344,4 +353,27 @@ def test_a_job_goes_on_without_a_destination_and_remembers_its_outcome(new_job, 
     end(later, not commits)  # the coordinator now has the other outcome
     job.start()
     assert job.send("new") == {}
+    assert job.texts() == ["old"] * commits + ["new"]
+
+
+@both_outcomes
+def test_a_client_refuses_to_write_until_the_job_has_repeated_its_marker(new_job, monkeypatch, commits):
+    monkeypatch.setattr(turns, "ABORT_CHECK_SECONDS", 0.5)
+    job = new_job("subscriptions", overrides=["job.transaction_timeout_ms=1000"])
+    job.plain = msgspec.structs.replace(
+        job.plain, job=msgspec.structs.replace(job.plain.job, transaction_timeout_ms=60_000)
+    )
+    job.drop_marker("old", commits, f"{job.name}-edit")
+    connection = job.stack.enter_context(closing(Connection(job.settings)))
+
+    def write(transactions):
+        with transactions.transaction():
+            transactions.send([Write(b"new", b"new", [])])
+
+    with pytest.raises(tocsin.RetriableError, match=r"nothing was changed.*may have dropped its marker"):
+        turns.take_turn(connection, "edit", write)
+    context = SimpleNamespace(settings=job.settings, state=JobState(job.name, "", Instruments(job.name)), log=print)
+    job.stack.enter_context(closing(BlockageWatch(context))).poll()
+    wait_for(job.is_stable, 60)
+    turns.take_turn(connection, "edit", write)
     assert job.texts() == ["old"] * commits + ["new"]
