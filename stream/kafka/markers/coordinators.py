@@ -5,11 +5,11 @@ from collections.abc import Collection, Iterable, Mapping
 from typing import NamedTuple
 
 from confluent_kafka import KafkaError
-from confluent_kafka.admin import AdminClient
 
 from tocsin.stream.kafka import client_config
 from tocsin.stream.kafka.clients import PartitionKey
 from tocsin.stream.kafka.markers.java_client import Address, JavaClient, Message, RequestFailed, Unsupported
+from tocsin.stream.kafka.markers.probe import Probe
 
 GROUP, TRANSACTION = 0, 1
 """The key types of ``FindCoordinator``."""
@@ -40,9 +40,9 @@ class Leader(NamedTuple):
 class Coordinators:
     """Speaks to the coordinators of transactional ids."""
 
-    def __init__(self, java: JavaClient, admin: AdminClient) -> None:
+    def __init__(self, java: JavaClient, probe: Probe) -> None:
         self._java = java
-        self._admin = admin
+        self._probe = probe
 
     def describe(self, names: Collection[str]) -> list[Transaction]:
         """Return the last transaction of each id that Kafka knows."""
@@ -119,8 +119,8 @@ class Coordinators:
         _check(answer["errorCode"], f"end the transaction of {own.name}")
 
     def _find_anywhere(self, names: Collection[str]) -> dict[str, Address]:
-        cluster = self._admin.describe_cluster(request_timeout=client_config.REQUEST_SECONDS).result()
-        *others, last = (Address(node.id, node.host, node.port) for node in cluster.nodes)
+        nodes = self._probe.brokers(client_config.REQUEST_SECONDS)
+        *others, last = (Address(node.id, node.host, node.port) for node in nodes)
         for broker in others:
             try:
                 return self._find(broker, TRANSACTION, names)

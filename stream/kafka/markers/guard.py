@@ -60,6 +60,8 @@ class MarkerGuard:
         The brokers, and the job's topics.
     name
         The id, or what the ids have in common.
+    is_owner
+        Whether this process uses the ids. Otherwise only records that are known to be open count as a hold.
 
     Attributes
     ----------
@@ -69,16 +71,17 @@ class MarkerGuard:
         Is called during a hold, and may raise to end it.
     """
 
-    def __init__(self, settings: Settings, name: str) -> None:
+    def __init__(self, settings: Settings, name: str, is_owner: bool = True) -> None:
         self.job = settings.job.name
         self.hold = ""
         self.sleep: Callable[[float], None] = time.sleep
         self._settings = settings
         self._name = name
+        self._is_owner = is_owner
         self._probe = Probe(client_config.common(settings))
-        self._releases = Releases(self._probe.admin)
+        self._releases = Releases(self._probe)
         self._java = JavaClient.of(settings)
-        self._coordinators = Coordinators(self._java, self._probe.admin)
+        self._coordinators = Coordinators(self._java, self._probe)
         self._deferrals = Deferrals(self._probe, f"{name}-markers", state_topic_of(settings))
         self._needs_deferrals = settings.routes
         self._resumed_at = -math.inf
@@ -178,7 +181,7 @@ class MarkerGuard:
         return settings.routes and topic not in (*own, state_topic_of(settings), alert_topic_of(settings))
 
     def _settle(self, inquiry: Inquiry, patience: float) -> None:
-        began, obstacle = time.monotonic(), ""
+        began, obstacle, stability = time.monotonic(), "", inquiry.stability
         try:
             while self.is_needed:
                 waited = time.monotonic() - began
@@ -194,13 +197,13 @@ class MarkerGuard:
                     obstacle = error.args[0].str()
                 except TocsinError as error:
                     obstacle = str(error)
-                if waited >= NOTICE_SECONDS:
-                    self.hold = self._describe(inquiry.stability, obstacle)
+                if waited >= NOTICE_SECONDS and (self._is_owner or stability.pending - stability.silent):
+                    self.hold = self._describe(stability, obstacle)
                 if waited >= HOLD_SECONDS:
                     raise TocsinError(
                         f"{self.hold}; it has waited for {HOLD_SECONDS / 60:g} minutes, so start it again"
                     )
-            self._epochs |= inquiry.stability.epochs
+            self._epochs |= stability.epochs
         finally:
             self._is_taken |= bool(inquiry.taken)
             self.hold = ""

@@ -1,8 +1,8 @@
 """The clients with which a guard looks at partitions and at a group's offsets."""
 
-from collections.abc import Collection
+from collections.abc import Callable, Collection
 
-from confluent_kafka import Consumer, KafkaException, TopicPartition
+from confluent_kafka import Consumer, KafkaException, Node, TopicPartition
 
 from tocsin.stream.kafka import client_config
 from tocsin.stream.kafka.clients import PartitionKey
@@ -23,6 +23,26 @@ class Probe:
         self.admin = AdminClient(configuration)
         self._consumers: dict[str, Consumer] = {}
         self._seconds = FIRST_SECONDS
+
+    def ask[Answer](self, question: Callable[[AdminClient], Answer]) -> Answer:
+        """Send admin requests; any thread may. After a KafkaException, the next ones have a new client.
+
+        librdkafka sends most of them to one broker, and keeps waiting for that one if it has left the cluster.
+        """
+        self.admin.poll(0)  # or its log lines would pile up
+        try:
+            return question(self.admin)
+        except KafkaException:
+            self.renew()
+            raise
+
+    def renew(self) -> None:
+        """Replace the admin client, and with it what it knows about the cluster."""
+        self.admin = AdminClient(self.configuration)
+
+    def brokers(self, seconds: float) -> list[Node]:
+        """Return the brokers of the cluster; raises KafkaException."""
+        return self.ask(lambda admin: list(admin.describe_cluster(request_timeout=seconds).result().nodes))
 
     def new_consumer(self, group: str) -> Consumer:
         """Return a consumer that reads the stable offsets of a group, and never joins it."""

@@ -3,11 +3,12 @@
 import time
 
 from confluent_kafka import KafkaException
-from confluent_kafka.admin import AdminClient, ConfigResource, ResourceType
+from confluent_kafka.admin import ConfigResource, ResourceType
 
 from tocsin.stream.base.common.threads import start_thread
 from tocsin.stream.base.config.settings import Settings
-from tocsin.stream.kafka import clients
+from tocsin.stream.kafka import client_config, clients
+from tocsin.stream.kafka.markers.probe import Probe
 
 OF_EVERY_RELEASE, SINCE_4_3 = "transaction.state.log.load.buffer.size", "cordoned.log.dirs"
 """Properties of a broker. A service that hides the first one may hide the second too."""
@@ -20,14 +21,14 @@ FRESH_SECONDS = 20.0
 
 def may_drop_markers(settings: Settings) -> bool:
     """Ask the brokers once."""
-    return Releases(clients.admin(settings)).may_drop_markers()
+    return Releases(Probe(client_config.common(settings))).may_drop_markers()
 
 
 class Releases:
     """The latest knowledge about the brokers. Any thread may use it."""
 
-    def __init__(self, admin: AdminClient) -> None:
-        self._admin = admin
+    def __init__(self, probe: Probe) -> None:
+        self._probe = probe
         self._are_old = False
         self._asked_at = time.monotonic()
         self._ask()
@@ -40,10 +41,8 @@ class Releases:
         return not self._are_old
 
     def _ask(self) -> None:
-        admin = self._admin
         try:
-            admin.poll(0)  # or its log lines would pile up
-            nodes = admin.describe_cluster(request_timeout=ANSWER_SECONDS).result().nodes
+            nodes, admin = self._probe.brokers(ANSWER_SECONDS), self._probe.admin
             brokers = [ConfigResource(ResourceType.BROKER, str(node.id)) for node in nodes]
             # A request can name only one broker.
             answers = [admin.describe_configs([one], request_timeout=ANSWER_SECONDS)[one] for one in brokers]

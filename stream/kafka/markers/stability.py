@@ -12,7 +12,7 @@ from confluent_kafka import (
     TopicCollection,
     TopicPartition,
 )
-from confluent_kafka.admin import OffsetSpec
+from confluent_kafka.admin import AdminClient, OffsetSpec
 
 from tocsin.stream.base.config.permitted_topics import PermittedTopics
 from tocsin.stream.kafka.clients import PartitionKey
@@ -68,7 +68,7 @@ class Stability:
         self.silent: set[PartitionKey] = set()
         self.is_withheld = bool(scope.offsets or scope.sources)
         self.epochs: dict[PartitionKey, int] = {}
-        self._probe, self._admin = probe, probe.admin
+        self._probe = probe
         self._offsets = set(scope.offsets)
         self._ends: dict[PartitionKey, int] = {}
         self._leaders: dict[PartitionKey, int | None] = {}
@@ -87,7 +87,6 @@ class Stability:
         KafkaException
             The brokers do not describe the topics.
         """
-        self._admin.poll(0)  # or its log lines would pile up
         if not self._is_listed:
             self._list_partitions()
         elif self.silent:
@@ -121,39 +120,42 @@ class Stability:
     def _list_partitions(self) -> None:
         topics, prefixed = set(self.scope.topics), self.scope.prefixed
         if prefixed is not None and prefixed.prefixes:
-            topics.update(filter(prefixed.has_by_prefix, self._admin.list_topics(timeout=ANSWER_SECONDS).topics))
+            existing = self._probe.ask(lambda admin: admin.list_topics(timeout=ANSWER_SECONDS).topics)
+            topics.update(filter(prefixed.has_by_prefix, existing))
         self._leaders = self._describe(topics | self.scope.sources)
         self.pending = {place for place in self._leaders if place[0] in topics}
         self._offsets.update(place for place in self._leaders if place[0] in self.scope.sources)
         self.is_withheld, self._is_listed = bool(self._offsets), True
 
     def _describe(self, topics: Collection[str]) -> dict[PartitionKey, int | None]:
-        """Return the leader of each partition, or None."""
-        request = TopicCollection(list(topics))
-        leaders: dict[PartitionKey, int | None] = {}
-        answers = self._admin.describe_topics(request, request_timeout=ANSWER_SECONDS) if topics else {}
-        for topic, answer in answers.items():
-            try:
-                leaders |= {(topic, one.id): one.leader and one.leader.id for one in answer.result().partitions}
-            except KafkaException as error:
-                if error.args[0].code() not in _CLOSED:
-                    raise
-        return leaders
+        return self._probe.ask(lambda admin: _find_leaders(admin, topics)) if topics else {}
 
     def _list(self, places: set[PartitionKey], isolation: IsolationLevel) -> dict[PartitionKey, int]:
         """Return the ends that the leaders tell. Each gets a request of its own, because a timeout fails all of one."""
         requests: dict[int | None, dict[TopicPartition, OffsetSpec]] = defaultdict(dict)
         for place in places:
             requests[self._leaders[place]][TopicPartition(*place)] = OffsetSpec.latest()
+        admin = self._probe.admin
         answers: dict[TopicPartition, Any] = {}
         for request in requests.values():
-            answers |= self._admin.list_offsets(request, isolation_level=isolation, request_timeout=ANSWER_SECONDS)
+            answers |= admin.list_offsets(request, isolation_level=isolation, request_timeout=ANSWER_SECONDS)
         ends = {}
         for partition, answer in answers.items():
             place = partition.topic, partition.partition
             with suppress(KafkaException):
                 if (result := answer.result()).offset >= 0:  # librdkafka reports a lost response as an invalid offset
                     ends[place], self.epochs[place] = result.offset, result.leader_epoch
-        for topic in {topic for topic, _ in places - ends.keys()}:
-            self._admin.list_topics(topic, ANSWER_SECONDS)  # or the next look would use the cached leader
+        if len(ends) < len(places):
+            self._probe.renew()  # or the next look would use the cached leaders
         return ends
+
+
+def _find_leaders(admin: AdminClient, topics: Collection[str]) -> dict[PartitionKey, int | None]:
+    leaders: dict[PartitionKey, int | None] = {}
+    for topic, answer in admin.describe_topics(TopicCollection(list(topics)), request_timeout=ANSWER_SECONDS).items():
+        try:
+            leaders |= {(topic, one.id): one.leader and one.leader.id for one in answer.result().partitions}
+        except KafkaException as error:
+            if error.args[0].code() not in _CLOSED:
+                raise
+    return leaders
