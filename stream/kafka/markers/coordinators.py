@@ -5,6 +5,7 @@ from collections.abc import Collection, Iterable, Mapping
 from typing import NamedTuple
 
 from confluent_kafka import KafkaError
+from confluent_kafka.admin import AclOperation
 
 from tocsin.stream.kafka import client_config
 from tocsin.stream.kafka.clients import PartitionKey
@@ -31,10 +32,11 @@ class Transaction(NamedTuple):
 
 
 class Leader(NamedTuple):
-    """The leader of a partition, which is None while there is none, and the number of its changes."""
+    """A partition's leader or None, the number of its changes, and whether this client may write there."""
 
     broker: Address | None
     epoch: int
+    is_writable: bool
 
 
 class Coordinators:
@@ -62,14 +64,20 @@ class Coordinators:
 
     def leaders(self, coordinator: Address, topics: Collection[str]) -> dict[PartitionKey, Leader]:
         """Return the leaders as a coordinator sees them when it sends markers."""
-        request = {"topics": [{"name": topic} for topic in topics], "allowAutoTopicCreation": False}
-        answer = self._java.ask(coordinator, "Metadata", 4, request)
-        brokers = {one["nodeId"]: _address(one) for one in answer["brokers"]}
-        return {
-            (topic["name"], one["partitionIndex"]): Leader(brokers.get(one["leaderId"]), one.get("leaderEpoch", -1))
-            for topic in answer["topics"]
-            for one in topic["partitions"]
+        request = {
+            "topics": [{"name": topic} for topic in topics],
+            "allowAutoTopicCreation": False,
+            "includeClusterAuthorizedOperations": False,
+            "includeTopicAuthorizedOperations": True,
         }
+        answer = self._java.ask(coordinator, "Metadata", 8, request)
+        brokers, leaders = {one["nodeId"]: _address(one) for one in answer["brokers"]}, {}
+        for topic in answer["topics"]:
+            is_writable = bool(topic["topicAuthorizedOperations"] >> AclOperation.WRITE.value & 1)
+            for one in topic["partitions"]:
+                leader = Leader(brokers.get(one["leaderId"]), one["leaderEpoch"], is_writable)
+                leaders[topic["name"], one["partitionIndex"]] = leader
+        return leaders
 
     def group_leader(self, coordinator: Address, group: str) -> Address:
         """Return the leader of the partition with a group's offsets, as a coordinator sees it."""

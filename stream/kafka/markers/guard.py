@@ -3,8 +3,9 @@
 import math
 import threading
 import time
-from collections.abc import Callable, Collection
-from contextlib import suppress
+from collections.abc import Callable, Collection, Iterator
+from contextlib import contextmanager, suppress
+from contextvars import ContextVar
 from functools import partial
 from weakref import WeakSet
 
@@ -13,7 +14,7 @@ from confluent_kafka import KafkaException
 from tocsin.schemas.errors import TocsinError
 from tocsin.stream.base.common.threads import start_thread
 from tocsin.stream.base.config.job_log import log_warning
-from tocsin.stream.base.config.query_names import alert_topic_of, state_topic_of
+from tocsin.stream.base.config.query_names import state_topic_of
 from tocsin.stream.base.config.settings import Settings
 from tocsin.stream.kafka import client_config, clients
 from tocsin.stream.kafka.markers.coordinators import Coordinators
@@ -42,6 +43,24 @@ RESUME_SECONDS = 30.0
 CLOSE_SECONDS = 5.0
 
 _guards: WeakSet[MarkerGuard] = WeakSet()
+
+
+_checks: ContextVar[tuple[Callable[[], None], ...]] = ContextVar("checks", default=())
+
+
+@contextmanager
+def interrupted_by(check: Callable[[], None]) -> Iterator[None]:
+    """During the block, call ``check`` while a guard holds this thread, and before it takes ids after a wait."""
+    token = _checks.set((*_checks.get(), check))
+    try:
+        yield
+    finally:
+        _checks.reset(token)
+
+
+def _run_checks() -> None:
+    for check in _checks.get():
+        check()
 
 
 def describe_holds(settings: Settings) -> list[str]:
@@ -82,7 +101,7 @@ class MarkerGuard:
         self._releases = Releases(self._probe)
         self._java = JavaClient.of(settings)
         self._coordinators = Coordinators(self._java, self._probe)
-        self._deferrals = Deferrals(self._probe, f"{name}-markers", state_topic_of(settings))
+        self._deferrals = Deferrals(self._probe, name, state_topic_of(settings))
         self._needs_deferrals = settings.routes
         self._resumed_at = -math.inf
         self._epochs: dict[clients.PartitionKey, int] = {}
@@ -114,9 +133,15 @@ class MarkerGuard:
 
     def take(self, names: Collection[str], scope: Scope, initialize: Callable[[], None]) -> None:
         """Settle the ids, aborting their ongoing transactions. Then ``initialize`` them, and `watch` that too."""
+        began = time.monotonic()
         self.wait()
         self._start(lambda: self._settle(self._inquiry(names, scope, may_fence=True), BRIEF_SECONDS))
         self.wait()
+        if time.monotonic() - began > LONGEST_PAUSE_SECONDS and self.is_needed:
+            # Meanwhile a successor can have started, and a live predecessor can have committed again.
+            _run_checks()
+            self.watch(names, scope, may_fence=True)
+            self.wait()
         initialize()
         self.watch(names, scope)
 
@@ -127,18 +152,26 @@ class MarkerGuard:
             inquiry = self._inquiry(names, scope, may_fence)
             inquiry.epochs = self._epochs.copy()
             self._settle(inquiry, BRIEF_SECONDS if self._java.is_running else PATIENT_SECONDS)
-            self._resume_returned()
+            if self._deferrals.outcomes:
+                self._resume_returned()
 
         self._start(settle)
 
     def wait(self, topics: Collection[str] = ()) -> bool:
         """Wait until the ids may begin a transaction with these topics. Return whether they must be initialised."""
         self._join()
-        for topic in self.deferred.intersection(topics):
-            self._start(partial(self._resume, topic))
+        if needed := self.deferred.intersection(topics):
+            self._start(partial(self._resume, needed))
             self._join()
         is_taken, self._is_taken = self._is_taken, False
         return is_taken
+
+    def tend(self) -> None:
+        """Do for idle ids what their transactions would: raise an error, and look at deferred topics. Never wait."""
+        if not self.is_busy:
+            self._join()
+            if self.is_needed and (self._needs_deferrals or self._is_resumption_due()):
+                self._start(self._resume_returned)
 
     def close(self) -> None:
         """Give the last transaction a moment to settle. If that is too short, the next start does it."""
@@ -165,9 +198,10 @@ class MarkerGuard:
 
     def _join(self) -> None:
         while self._thread is not None and self.is_busy:
-            self._thread.join(BRIEF_SECONDS)
+            self._thread.join(LONGEST_PAUSE_SECONDS)
             if self.hold:
                 self.sleep(0)
+                _run_checks()
         if self._error is not None:
             raise self._error
 
@@ -176,9 +210,11 @@ class MarkerGuard:
         return Inquiry(names, stability, self._coordinators, self._deferrals, self._is_destination, may_fence)
 
     def _is_destination(self, topic: str) -> bool:
-        settings, topics = self._settings, self._settings.topics
-        own = topics.notifications, topics.unmatched, topics.dead_letters, topics.subscriptions
-        return settings.routes and topic not in (*own, state_topic_of(settings), alert_topic_of(settings))
+        """Return whether producers look at a topic before they write to it, and can do without it."""
+        topics, permitted = self._settings.topics, self._settings.permitted_topics
+        is_forwarded_to = self._settings.job.forwards and topic in permitted.names
+        is_own = topic in (topics.notifications, topics.alert_notifications, topics.unmatched)
+        return (permitted.has_by_prefix(topic) or is_forwarded_to) and not is_own
 
     def _settle(self, inquiry: Inquiry, patience: float) -> None:
         began, obstacle, stability = time.monotonic(), "", inquiry.stability
@@ -210,29 +246,37 @@ class MarkerGuard:
 
     def _step(self, inquiry: Inquiry, asks: bool) -> bool:
         if self._needs_deferrals and inquiry.stability.scope.prefixed is not None:
-            self._deferrals.load()
-            self._needs_deferrals = False
+            self._load_deferrals()
         return inquiry.look() or (asks and inquiry.advance())
+
+    def _load_deferrals(self) -> None:
+        self._deferrals.load()
+        self._needs_deferrals = False
+
+    def _is_resumption_due(self) -> bool:
+        return bool(self._deferrals.outcomes) and time.monotonic() - self._resumed_at >= RESUME_SECONDS
 
     def _resume_returned(self) -> None:
         """Settle the deferred topics whose leaders are back, because their consumers wait for that."""
-        if not self.deferred or time.monotonic() - self._resumed_at < RESUME_SECONDS:
-            return
         with suppress(KafkaException):
-            self._deferrals.renew()
-            stability = Stability(self._probe, Scope(self.deferred))
-            stability.look()
-            for topic in self.deferred - {topic for topic, _ in stability.silent}:
-                self._resume(topic)
-        self._resumed_at = time.monotonic()
+            if self._needs_deferrals:
+                self._load_deferrals()
+            if self._is_resumption_due():
+                self._resumed_at = time.monotonic()
+                self._deferrals.renew()
+                stability = Stability(self._probe, Scope(self.deferred))
+                stability.look()
+                self._resume(self.deferred - {topic for topic, _ in stability.silent})
 
-    def _resume(self, topic: str) -> None:
-        outcomes = self._deferrals.outcomes[topic]
-        stability = Stability(self._probe, Scope(frozenset([topic])))
-        self._settle(
-            Inquiry(outcomes, stability, self._coordinators, self._deferrals, outcomes=outcomes), BRIEF_SECONDS
-        )
-        clients.request_or_raise(self._settings, lambda: self._deferrals.remove(topic), "Read", f"{self._name}-markers")
+    def _resume(self, topics: Collection[str]) -> None:
+        by_outcomes: dict[frozendict[str, bool], set[str]] = {}
+        for topic in topics:
+            by_outcomes.setdefault(frozendict(self._deferrals.outcomes[topic]), set()).add(topic)
+        for outcomes, own in by_outcomes.items():
+            stability = Stability(self._probe, Scope(frozenset(own)))
+            inquiry = Inquiry(outcomes, stability, self._coordinators, self._deferrals, outcomes=outcomes)
+            self._settle(inquiry, BRIEF_SECONDS)
+            clients.request_or_raise(self._settings, partial(self._deferrals.remove, own), "Read", f"{self._name}-*")
 
     def _describe(self, stability: Stability, obstacle: str) -> str:
         return (

@@ -6,6 +6,7 @@ from dataclasses import dataclass, field
 from tocsin.stream.kafka.clients import PartitionKey
 from tocsin.stream.kafka.markers.coordinators import Coordinators, Leader, Transaction
 from tocsin.stream.kafka.markers.deferrals import Deferrals
+from tocsin.stream.kafka.markers.java_client import RequestFailed
 from tocsin.stream.kafka.markers.repair import (
     AT_REST,
     ONGOING,
@@ -120,11 +121,15 @@ class Inquiry:
         group = self.stability.scope.group if self.stability.is_withheld else ""
         repairs = []
         for seen, places in doubted.items():
-            own = {
-                place: leader
-                for place, leader in places.items()
-                if place in led and (place not in producers or seen.producer in producers[place])
-            }
+            own = {}
+            for place, leader in places.items():
+                is_own = place in led and (
+                    seen.producer in producers[place] if place in producers else leader.is_writable
+                )
+                if is_own and not leader.is_writable:  # taking the id would only erase its outcome
+                    raise RequestFailed(f"to write the marker of {seen.name}, the job needs Write on {place[0]}")
+                if is_own:
+                    own[place] = leader
             if own or group:
                 commits = has_committed(seen) if self.outcomes is None else self.outcomes[seen.name]
                 repairs.append(Repair(seen, commits, own, group))

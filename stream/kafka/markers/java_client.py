@@ -6,17 +6,21 @@ and has every login that the job supports. Spark's own JVM is not up yet when a 
 
 import json
 import os
+import shlex
 import subprocess
 import threading
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
-from typing import Any, NamedTuple
+from typing import IO, Any, NamedTuple
 
 lazy from py4j.java_gateway import GatewayParameters, JavaGateway, is_instance_of
 lazy from py4j.protocol import Py4JError, Py4JJavaError
 
 from tocsin.schemas.errors import TocsinError
+from tocsin.stream.base.config.log_files import tail
+from tocsin.stream.base.config.secrets import resolve_table
 from tocsin.stream.base.config.settings import Settings
+from tocsin.stream.base.jvm.class_path import added_jars
 from tocsin.stream.base.jvm.environment import LOCALE_OPTIONS, java_environment
 from tocsin.stream.base.jvm.java import java_executable
 from tocsin.stream.kafka import client_config
@@ -35,6 +39,9 @@ GATEWAY = ("py4j.GatewayServer", "--die-on-broken-pipe", "--enable-auth", "0")
 """Prints a free port on the loopback interface and a secret, and ends with this process."""
 
 UNSUPPORTED = "org.apache.kafka.common.errors.UnsupportedVersionException"
+
+KNOWN_CLIENT = "kafka-clients-3.9."
+"""The builders of requests are no stable API, so the client of another release is not used."""
 
 TIMEOUT_MILLIS = round(1000 * client_config.REQUEST_SECONDS)
 
@@ -116,8 +123,8 @@ class JavaClient:
             if self._gateway is not None:
                 self._gateway.close()
             if self._process is not None:
-                with self._process:
-                    self._process.kill()
+                self._process.kill()
+                self._process.wait()
             self._process = self._gateway = self._network = None
 
     @contextmanager
@@ -144,22 +151,23 @@ class JavaClient:
                 self._timer.start()
 
     def _start(self) -> None:
-        settings = self._settings
-        jars = [*spark_jars("py4j", "slf4j-api", "jackson"), *connector_jars(), *token_handler_jars(settings)]
-        command = [str(java_executable()), *JVM_OPTIONS, "-cp", os.pathsep.join(map(str, jars)), *GATEWAY]
         self._process = subprocess.Popen(
-            command,
+            _command(self._settings),
             stdin=subprocess.PIPE,
             stdout=subprocess.PIPE,
-            stderr=subprocess.DEVNULL,
+            stderr=subprocess.STDOUT,
             env=java_environment(),
-            text=True,
+            errors="replace",
             process_group=0,  # after Ctrl-C, the job still settles its last transactions
         )
-        assert self._process.stdout is not None
-        port, token = self._process.stdout.readline().strip(), self._process.stdout.readline().strip()
-        if not port.isdecimal():
-            raise Py4JError(f"{command[0]} has printed {port!r} instead of a port")
+        output, earlier = self._process.stdout, ""
+        assert output is not None
+        while not (port := output.readline()).strip().isdecimal():  # agents and inherited options print too
+            if not port:
+                raise Py4JError(tail(earlier))
+            earlier += port
+        token = output.readline().strip()
+        threading.Thread(target=_discard, args=(output,), name="tocsin-java-output", daemon=True).start()
         self._gateway = JavaGateway(gateway_parameters=GatewayParameters(port=int(port), auth_token=token))
         self._network = self._connect(self._gateway.jvm)
 
@@ -197,3 +205,21 @@ class JavaClient:
         text = converter.write(response.responseBody().data(), response.requestHeader().apiVersion()).toString()
         answer: Message = json.loads(text)
         return answer
+
+
+def _command(settings: Settings) -> list[str]:
+    """Return the JVM's command line. It gets the jars and the system properties of Spark's driver, for the login."""
+    conf = resolve_table("spark", settings.spark)
+    added = [jar for jar in added_jars(conf) if jar.exists()]
+    present = (jar for jar in [*spark_jars("kafka-clients"), *added] if KNOWN_CLIENT in jar.name)
+    client = next(present, None) or next(jar for jar in connector_jars() if "kafka-clients" in jar.name)
+    jars = [*spark_jars("py4j", "slf4j-api", "jackson"), client, *added]
+    jars += token_handler_jars(settings, {"kafka-clients": client})
+    properties = [one for one in shlex.split(conf.get("spark.driver.extraJavaOptions", "")) if one.startswith("-D")]
+    return [str(java_executable()), *properties, *JVM_OPTIONS, "-cp", os.pathsep.join(map(str, jars)), *GATEWAY]
+
+
+def _discard(output: IO[str]) -> None:
+    with output:
+        while output.readline():
+            pass

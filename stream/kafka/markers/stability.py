@@ -59,7 +59,7 @@ class Stability:
     is_withheld
         Whether a transaction may still be open on the offsets.
     epochs
-        The leader epoch of each partition that has answered.
+        The leader epoch with which each partition has told that end.
     """
 
     def __init__(self, probe: Probe, scope: Scope) -> None:
@@ -79,6 +79,16 @@ class Stability:
         """Whether nothing is left to wait for."""
         return self._is_listed and not self.pending and not self.is_withheld
 
+    def note_ends(self) -> None:
+        """Note the ends that are not known yet; raises like `look`, which calls it."""
+        if not self._is_listed:
+            self._list_partitions()
+        elif self.silent:
+            self._leaders = self._describe({topic for topic, _ in self.pending})
+            self.pending &= self._leaders.keys()
+        unknown = {place for place in self.pending - self._ends.keys() if self._leaders[place] is not None}
+        self._ends |= self._list(unknown, IsolationLevel.READ_UNCOMMITTED)
+
     def look(self) -> bool:
         """Ask the brokers once, and return `is_stable`.
 
@@ -87,16 +97,11 @@ class Stability:
         KafkaException
             The brokers do not describe the topics.
         """
-        if not self._is_listed:
-            self._list_partitions()
-        elif self.silent:
-            self._leaders = self._describe({topic for topic, _ in self.pending})
-            self.pending &= self._leaders.keys()
+        self.note_ends()
         if self.is_withheld:
             self.is_withheld = self._probe.stable_offsets(self.scope.group, self._offsets) is None
-        led = {place for place in self.pending if self._leaders[place] is not None}
-        self._ends |= self._list(led - self._ends.keys(), IsolationLevel.READ_UNCOMMITTED)
-        stable = self._list(led & self._ends.keys(), IsolationLevel.READ_COMMITTED)
+        led = {place for place in self.pending & self._ends.keys() if self._leaders[place] is not None}
+        stable = self._list(led, IsolationLevel.READ_COMMITTED)
         self.pending -= {place for place, offset in stable.items() if offset >= self._ends[place]}
         self.silent = self.pending - stable.keys()
         return self.is_stable
@@ -144,7 +149,8 @@ class Stability:
             place = partition.topic, partition.partition
             with suppress(KafkaException):
                 if (result := answer.result()).offset >= 0:  # librdkafka reports a lost response as an invalid offset
-                    ends[place], self.epochs[place] = result.offset, result.leader_epoch
+                    ends[place] = result.offset
+                    self.epochs.setdefault(place, result.leader_epoch)
         if len(ends) < len(places):
             self._probe.renew()  # or the next look would use the cached leaders
         return ends

@@ -101,7 +101,7 @@ class TaskGuard:
     def note_ends(self, topics: Collection[str]) -> None:
         """Note where the open transaction ends, once its records and offset are acknowledged, if another follows."""
         self._last = Stability(self._probe, Scope(frozenset(topics), self._known.scope.group, frozenset([self._place])))
-        self._last.look()
+        self._last.note_ends()
 
     def await_markers(self) -> None:
         """Wait for the markers of this attempt's last transaction."""

@@ -37,8 +37,10 @@ from tocsin.stream.driver.blockage_watch import BlockageWatch
 from tocsin.stream.kafka import client_config, clients
 from tocsin.stream.kafka.markers import guard, inquiry
 from tocsin.stream.kafka.markers.coordinators import Coordinators
+from tocsin.stream.kafka.markers.deferrals import Deferrals
 from tocsin.stream.kafka.markers.guard import MarkerGuard, describe_holds
 from tocsin.stream.kafka.markers.java_client import RequestFailed
+from tocsin.stream.kafka.markers.probe import Probe
 from tocsin.stream.monitoring.endpoint import JobState
 from tocsin.stream.monitoring.instruments import Instruments
 from tocsin.stream.tasks import rows
@@ -85,8 +87,8 @@ class Job(Router):
 
     def __init__(self, pair, second_has, route, may_read, overrides):
         names = (f"j{uuid.uuid4().hex[:8]}" for _ in itertools.count())
-        wanted = [SECOND if second_has == "offsets" else FIRST, FIRST, FIRST, FIRST]
-        groups = "events", "subscriptions", "events-markers", "tasks-markers"
+        wanted = [SECOND if second_has == "offsets" else FIRST, *[FIRST] * 5]
+        groups = "events", "subscriptions", *(f"{own}-markers-{n}" for own in ("events", "tasks") for n in range(2))
         self.name = name = next(one for one in names if [coordinator_of(f"{one}-{own}") for own in groups] == wanted)
         kinds = "events", "subscriptions", "notifications", "dead_letters"
         given = [f"job.name={name}", *(f"topics.{kind}={name}-{kind}" for kind in kinds), *overrides]
@@ -105,10 +107,13 @@ class Job(Router):
         topics = self.settings.topics
         rules = [*secure.topic(topics.events, READ), *secure.topic(topics.subscriptions, READ)]
         rules += secure.topic(state_topic_of(self.settings), READ, WRITE)
-        for topic in {self.topic, topics.notifications, topics.dead_letters}:
+        for topic in {self.topic, topics.notifications, topics.dead_letters} - {topics.subscriptions}:
             rules += secure.topic(topic, WRITE, *[READ] * may_read)
         rules.append(secure.prefixed(ResourceType.GROUP, f"{self.name}-", READ))
         rules.append(secure.prefixed(ResourceType.TRANSACTIONAL_ID, f"{self.name}-", WRITE))
+        self.allow(rules)
+
+    def allow(self, rules):
         for answer in self.pair.admin.create_acls([secure._binding("job", rule) for rule in rules]).values():
             answer.result(30)
         time.sleep(0.3)  # both brokers apply them
@@ -310,6 +315,20 @@ def test_two_starts_at_once_keep_a_commit(new_job):
     assert job.texts() == ["old"]
 
 
+def test_output_of_the_jvm_does_not_disturb_a_repair(new_job, monkeypatch):
+    monkeypatch.setenv("JAVA_TOOL_OPTIONS", "-Xlog:gc")
+    job = new_job()
+    job.open_transaction("old")
+    job.start()
+    assert job.texts() == []
+
+
+def test_a_stop_ends_the_hold_of_a_start(new_job):
+    job = new_job()
+    with job.pair.second_away(), guard.interrupted_by(lambda: 1 / 0), pytest.raises(ZeroDivisionError):
+        job.start()
+
+
 def test_without_java_the_id_stays_held(new_job, monkeypatch):
     job = new_job()
     job.drop_marker("old", commits=True)
@@ -374,6 +393,64 @@ def test_a_client_refuses_to_write_until_the_job_has_repeated_its_marker(new_job
         turns.take_turn(connection, "edit", write)
     context = SimpleNamespace(settings=job.settings, state=JobState(job.name, "", Instruments(job.name)), log=print)
     job.stack.enter_context(closing(BlockageWatch(context))).poll()
+    wait_for(lambda: f"the job needs Write on {job.topic}" in "".join(describe_holds(job.settings)), 60)
+    job.allow(secure.topic(job.topic, WRITE))
     wait_for(job.is_stable, 60)
     turns.take_turn(connection, "edit", write)
     assert job.texts() == ["old"] * commits + ["new"]
+
+
+def test_a_listed_output_is_waited_for_because_no_producer_looks_at_it(new_job):
+    job = new_job("tenant")
+    topics = msgspec.structs.replace(job.settings.topics, outputs=f"{job.topic},{job.name}.other*")
+    job.settings, producer = msgspec.structs.replace(job.settings, topics=topics), job.open_transaction("old")
+    with ThreadPoolExecutor(1) as pool:
+        with job.pair.second_away():
+            end(producer, commits=False)
+            start = pool.submit(job.start)
+            wait_for(lambda: describe_holds(job.settings), 60)
+        start.result()
+    job.send("new")
+    assert job.texts() == ["new"]
+
+
+@pytest.mark.parametrize("restarts", [False, True], ids=["same run", "next run"])
+def test_a_destination_gets_a_tasks_marker_although_no_task_commits_again(new_job, monkeypatch, restarts):
+    monkeypatch.setattr(guard, "RESUME_SECONDS", 0.5)
+    job = new_job("tenant", "auto")
+    job.start()
+    with away_at(job, monkeypatch, "task.offsets-sent"):
+        job.send("by a task")
+        job.tasks._claim.dismiss()
+        assert job.tasks._claim.guard.deferred == {job.topic}
+        if restarts:
+            job.start()
+    wait_for(lambda: job.tasks._claim.tend() or job.is_stable(), 60)
+    assert job.texts() == ["by a task"]
+
+
+def test_idle_tasks_raise_the_end_of_their_hold(new_job, monkeypatch):
+    job = new_job(route="auto")
+    job.start()
+    monkeypatch.setattr(guard, "HOLD_SECONDS", 1)
+    with away_at(job, monkeypatch, "task.offsets-sent"):
+        job.send("by a task")
+        with pytest.raises(TocsinError, match="tasks begins no transaction"):
+            wait_for(job.tasks._claim.tend, 60)
+
+
+def test_thousands_of_deferred_topics_are_stored_and_removed(new_job):
+    job = new_job()
+    probe = Probe(client_config.common(job.settings))
+
+    def load():
+        found = Deferrals(probe, f"{job.name}-tasks", state_topic_of(job.settings))
+        found.load()
+        return found
+
+    topics = [f"tenant.{uuid.uuid4()}" for _ in range(2_000)]
+    outcomes = {f"{job.name}-events:events:{number}": number % 3 == 0 for number in range(200)}
+    load().add(topics, outcomes)
+    load().add(topics[:2], dict.fromkeys([*outcomes, "new"], True))
+    load().remove(set(topics[1:1_000]))
+    assert load().outcomes == dict.fromkeys(topics[1_000:], outcomes) | {topics[0]: outcomes | {"new": True}}
