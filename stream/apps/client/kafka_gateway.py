@@ -2,6 +2,7 @@
 
 # ruff: noqa: D102 (the base class documents the methods)
 
+import time
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from pathlib import Path
 
@@ -39,6 +40,9 @@ from tocsin.stream.base.config.settings import Settings
 from tocsin.stream.kafka import clients
 from tocsin.stream.monitoring.counts.store import AlertCount, MatchCount, alert_counts, match_counts, top_matches
 
+REMOVAL_SECONDS = 0.001
+"""A removal lasts at least a timestamp's unit. Otherwise the writes before and after it could tie across partitions."""
+
 
 class KafkaGateway(Gateway):
     """Connects on first use. `Gateway` describes the methods."""
@@ -69,7 +73,9 @@ class KafkaGateway(Gateway):
         connection.ensure_topic(topic)
         acceptance = None if wait_seconds is None else Acceptance(connection, self._outcomes)
         if value is None:
+            earliest_end = time.monotonic() + REMOVAL_SECONDS
             offsets = RemovalSender(connection).remove(key)
+            time.sleep(max(0.0, earliest_end - time.monotonic()))
             receipt = usual_receipt(topic, key, offsets)
         else:
             offsets, receipt = {}, _send(Sender(self._settings, topic, connection), key, value)

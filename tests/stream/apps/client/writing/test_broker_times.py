@@ -45,6 +45,18 @@ def test_the_last_write_wins_over_fast_and_slow_clocks_also_in_a_rebuild(job, cl
     assert job.filters() == wanted
 
 
+def test_a_write_that_follows_a_removal_at_once_beats_the_one_before_it(job, client):
+    """The first write is in the higher partition, which would win a tie."""
+    ids = [id_ for number in range(400) if partition_of((id_ := f"s{number}").encode(), "consistent", 2) == 0]
+    for id_ in ids:
+        job.write(id_, "n = 1", partition=1)
+        client.unsubscribe(id_)
+        client.subscribe(id_, "n = 2")
+    job.start()
+    job.catch_up()
+    assert job.filters() == dict.fromkeys(ids, "n = 2")
+
+
 def test_a_replay_gets_a_new_timestamp_and_still_undoes_no_later_write(job, client):
     long = "a = 1 and b = 2 and c = 3"
     for id_ in ("fixed", "before", "after"):
