@@ -16,11 +16,12 @@ from tests.support.waiting import wait_for
 from tocsin.schemas.records import DeadLetter
 from tocsin.stream.apps.client.reading.reader import TopicReader
 from tocsin.stream.apps.client.replaying import redelivery, replay_marks
-from tocsin.stream.apps.client.results import REPLAYED
+from tocsin.stream.apps.client.results import OVERWRITTEN, REPLAYED
 from tocsin.stream.base.config.settings import load_settings
 from tocsin.stream.kafka.dead_letter_record import dead_letter_record, record_bytes
 
 NOW = time.time_ns() // 1_000_000
+COMPACTED = {"cleanup.policy": "compact"}
 LARGE = random.Random(0).randbytes(997_000)
 
 
@@ -51,6 +52,17 @@ class Outages:
             self.offset += 1
         line.produce(line.events, events)
         line.produce(line.dead_letters, letters)
+
+    def forward(self, tenant, value, millis=NOW):
+        """Publish an event, and its copy."""
+        record = {"key": b"k", "value": value, "timestamp": millis, "partition": 0}
+        for topic in (self.line.events, self.topic(tenant)):
+            self.line.produce(topic, [record])
+        self.offset += 1
+
+    def forget_events(self):
+        for answer in self.admin.delete_records([TopicPartition(self.line.events, 0, self.offset)]).values():
+            answer.result(30)
 
     def replay(self, *options):
         return self.line("dead-letters", "--replay", *(options or ("--reason", "destination")))
@@ -232,3 +244,67 @@ def test_an_open_transaction_of_the_job_hides_no_mark(outages, monkeypatch):
         patch.setattr(TopicReader, "read_to", abort_after_the_first_batch)
         assert outages.replay().returncode == 0
     assert outages.received("a") == [b"1"]
+
+
+@pytest.mark.parametrize("clock", ["CreateTime", "LogAppendTime"])
+@pytest.mark.parametrize("step", [0, 1], ids=["one millisecond", "rising times"])
+def test_a_compacted_destination_gets_only_letters_that_follow_its_record_of_their_key(outages, clock, step):
+    outages.create("a", **COMPACTED, **{"message.timestamp.type": clock})
+    outages.reject("a", b"old", LARGE, millis=NOW - step)
+    outages.forward("a", None)
+    outages.reject("a", b"new", b"newest", millis=NOW + step)
+    done = outages.replay("--at", "0/3")
+    assert (done.returncode, outages.received("a")) == (0, [None, b"new"])
+    done = outages.replay()
+    assert (done.returncode, done.stderr.count(OVERWRITTEN)) == (0, 2)
+    assert outages.received("a") == [None, b"new", b"newest"]
+    assert outages.line("dead-letters", "--new").stdout == ""
+    assert outages.replay("--last", "4", "--again").returncode == 0
+    assert outages.received("a")[3:] == [b"newest"]
+
+
+def test_a_destination_without_compaction_gets_every_letter(outages):
+    outages.create("a")
+    outages.reject("a", b"old", millis=NOW - 1)
+    outages.forward("a", b"new")
+    assert (outages.replay().returncode, outages.received("a")) == (0, [b"new", b"old"])
+
+
+def test_a_letter_stays_new_if_nothing_tells_whether_it_is_outdated(outages):
+    outages.create("a", **COMPACTED)
+    outages.reject("a", b"old")
+    outages.forward("a", None)
+    outages.forget_events()
+    done = outages.replay()
+    assert (done.returncode, "may be newer" in done.stderr, outages.received("a")) == (1, True, [None])
+    assert len(outages.line("dead-letters", "--new").stdout.splitlines()) == 1
+
+
+def test_a_key_stays_deleted_after_the_destination_has_dropped_its_tombstone(outages):
+    old = NOW - 60_000
+    for tenant in "ab":
+        outages.create(tenant, **COMPACTED, **{"delete.retention.ms": "1000"})
+    outages.reject("a", b"deleted", millis=old)
+    outages.line.produce(outages.line.events, [{"key": b"k", "value": None, "timestamp": old + 1, "partition": 0}])
+    outages.offset += 1
+    assert (outages.replay().returncode, outages.received("a")) == (0, [])
+    outages.reject("b", b"unknown", millis=old + 2)
+    outages.forget_events()
+    done = outages.replay()
+    assert (done.returncode, "delete.retention.ms" in done.stderr, outages.received("b")) == (0, True, [b"unknown"])
+
+
+def test_a_record_that_the_job_writes_during_a_replay_is_newer_and_the_replays_own_are_not(outages, monkeypatch):
+    outages.create("a", **COMPACTED)
+    outages.reject("a", *numbers(0, 4))
+    deliver = redelivery._deliver
+
+    def be_overtaken_after_the_second(producer, topic, letters):
+        errors = deliver(producer, topic, letters)
+        if letters[0].value == b"1":
+            outages.forward("a", None)
+        return errors
+
+    monkeypatch.setattr(redelivery, "RECORDS_AT_ONCE", 1)
+    monkeypatch.setattr(redelivery, "_deliver", be_overtaken_after_the_second)
+    assert (outages.replay().returncode, outages.received("a")) == (0, [b"0", b"1", None])
