@@ -7,6 +7,7 @@ from tocsin.stream.base.config.settings import load_settings
 from tocsin.stream.queries.errors import jvm_error
 from tocsin.stream.spark import heap
 from tocsin.stream.spark.session import spark_settings
+from tocsin.stream.spark.splitting import FETCH_CACHE
 
 
 @pytest.mark.parametrize(
@@ -29,6 +30,14 @@ def test_the_default_heap(monkeypatch, setting, gigabytes, expected):
     monkeypatch.setattr(heap, "available_cores", lambda: 6)
     monkeypatch.setattr(heap, "available_memory", lambda: gigabytes << 30)
     assert spark_settings(load_settings(None, [setting], {}), [], ())["spark.driver.memory"] == expected
+
+
+@pytest.mark.parametrize("setting", ["job.split_partitions=true", "job.split_partitions=false", "job.shards=2"])
+def test_the_polls_of_finished_tasks_fit_into_a_slots_heap_even_on_a_fast_core(setting):
+    megabytes_per_second = 2000
+    given = spark_settings(load_settings(None, [setting], {}), [], ())
+    kept_ms = sum(int(given[name].removesuffix("ms")) for name in FETCH_CACHE)
+    assert kept_ms / 1000 * megabytes_per_second < heap.SLOT_MEGABYTES
 
 
 @pytest.mark.skipif(not host.CGROUPS.exists(), reason="needs control groups")
