@@ -49,11 +49,11 @@ def main() -> None:
 
             started = running_job(workload, options.subscriptions, console, *options.set, command=program)
             jobs[is_guarded] = job = stack.enter_context(started)
-            job.drain(options.events)
             _time_latency(job, WARM_UP_SECONDS)
         _compare("p50, ms", jobs, options.rounds, lambda job: _time_latency(job, ROUND_SECONDS))
         for job in jobs.values():
             job.clock.close()
+            job.drain(options.events)  # to warm up
         _compare("A backlog, ms", jobs, options.rounds, lambda job: 1000 * job.drain(options.events).seconds)
 
 
