@@ -20,9 +20,16 @@ class Probe:
 
     def __init__(self, configuration: client_config.Configuration) -> None:
         self.configuration = configuration
-        self.admin = AdminClient(configuration)
+        self._admin: AdminClient | None = None
         self._consumers: dict[str, Consumer] = {}
         self._seconds = FIRST_SECONDS
+
+    @property
+    def admin(self) -> AdminClient:
+        """The admin client, which is created when it is needed."""
+        if (admin := self._admin) is None:
+            admin = self._admin = AdminClient(self.configuration)
+        return admin
 
     def ask[Answer](self, question: Callable[[AdminClient], Answer]) -> Answer:
         """Send admin requests; any thread may. After a KafkaException, the next ones have a new client.
@@ -38,7 +45,7 @@ class Probe:
 
     def renew(self) -> None:
         """Replace the admin client, and with it what it knows about the cluster."""
-        self.admin = AdminClient(self.configuration)
+        self._admin = None
 
     def brokers(self, seconds: float) -> list[Node]:
         """Return the brokers of the cluster; raises KafkaException."""
@@ -68,6 +75,7 @@ class Probe:
         return {(place.topic, place.partition): max(0, place.offset) for place in found}
 
     def close(self) -> None:
-        """Close the consumers."""
+        """Close the clients."""
+        self._admin = None
         while self._consumers:
             self._consumers.popitem()[1].close()
