@@ -30,12 +30,14 @@ class Releases:
     def __init__(self, probe: Probe) -> None:
         self._probe = probe
         self._are_old = False
-        self._asked_at = time.monotonic()
-        self._ask()
+        self._asked_at: float | None = None
 
     def may_drop_markers(self) -> bool:
-        """Return the answer at once, and renew it in the background if it is stale."""
-        if time.monotonic() - self._asked_at > FRESH_SECONDS:
+        """Return the latest answer, and renew it in the background if it is stale. Only the first call waits."""
+        if self._asked_at is None:
+            self._asked_at = time.monotonic()
+            self._ask()
+        elif time.monotonic() - self._asked_at > FRESH_SECONDS:
             self._asked_at = time.monotonic()
             start_thread("broker-releases", self._ask)
         return not self._are_old
