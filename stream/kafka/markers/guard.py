@@ -17,6 +17,7 @@ from tocsin.stream.base.config.job_log import log_warning
 from tocsin.stream.base.config.query_names import state_topic_of
 from tocsin.stream.base.config.settings import Settings
 from tocsin.stream.kafka import client_config, clients
+from tocsin.stream.kafka.acknowledged import HANGING_SECONDS
 from tocsin.stream.kafka.markers.coordinators import Coordinators
 from tocsin.stream.kafka.markers.deferrals import Deferrals
 from tocsin.stream.kafka.markers.inquiry import Inquiry
@@ -34,8 +35,8 @@ BRIEF_SECONDS, PATIENT_SECONDS = 0.1, 2.0
 
 NOTICE_SECONDS = 5.0
 
-HOLD_SECONDS = 16 * 60.0
-"""Beyond Kafka's default ``transaction.max.timeout.ms``, so no other producer's transaction is waited for any more."""
+HOLD_SECONDS = HANGING_SECONDS
+"""By then, no other producer's transaction is waited for any more."""
 
 RESUME_SECONDS = 30.0
 """The interval at which deferred topics are looked at."""
