@@ -33,6 +33,11 @@ class Page(msgspec.Struct, frozen=True):
         """Return the page as metadata."""
         return base64.b85encode(zlib.compress(msgspec.json.encode(self))).decode()
 
+    @staticmethod
+    def decode(text: str) -> Page:
+        """Return the page in an offset's metadata."""
+        return msgspec.json.decode(zlib.decompress(base64.b85decode(text)), type=Page)
+
 
 class Deferrals:
     """The deferred topics of some ids. The methods raise KafkaException, and can then be called again.
@@ -57,7 +62,7 @@ class Deferrals:
             with closing(self._probe.new_consumer(f"{self._name}-markers-{len(self._pages)}")) as group:
                 if not (text := clients.committed_metadata(group, self._topic)):
                     return
-            self._keep(len(self._pages), msgspec.json.decode(zlib.decompress(base64.b85decode(text)), type=Page))
+            self._keep(len(self._pages), Page.decode(text))
 
     def add(self, topics: Collection[str], outcomes: Mapping[str, bool]) -> None:
         """Defer topics. An id that is deferred already has written nothing there since, so it keeps its outcome."""
