@@ -51,7 +51,10 @@ _checks: ContextVar[tuple[Callable[[], None], ...]] = ContextVar("checks", defau
 
 @contextmanager
 def interrupted_by(check: Callable[[], None]) -> Iterator[None]:
-    """During the block, call ``check`` while a guard holds this thread, and before it takes ids after a wait."""
+    """During the block, call ``check`` while a guard holds this thread, and before it takes ids after a wait.
+
+    Threads and queries that are started in the block keep the check.
+    """
     token = _checks.set((*_checks.get(), check))
     try:
         yield
@@ -87,19 +90,16 @@ class MarkerGuard:
     ----------
     hold
         Why the ids are held, once that has lasted a while.
-    sleep
-        Is called during a hold, and may raise to end it.
     """
 
     def __init__(self, settings: Settings, name: str, is_owner: bool = True) -> None:
         self.job = settings.job.name
         self.hold = ""
-        self.sleep: Callable[[float], None] = time.sleep
         self._settings = settings
         self._name = name
         self._is_owner = is_owner
         self._probe = Probe(client_config.common(settings))
-        self._releases = Releases(self._probe)
+        self._releases = Releases.of(settings)
         self._java = JavaClient.of(settings)
         self._coordinators = Coordinators(self._java, self._probe)
         self._deferrals = Deferrals(self._probe, name, state_topic_of(settings))
@@ -182,6 +182,7 @@ class MarkerGuard:
             log_warning(f"the last transaction of {self._name} may stay open until the job is started again")
         self._closed.set()
         _guards.discard(self)
+        self._releases.disconnect()
         if not self.is_busy:
             self._probe.close()
         if not any(guard.is_busy for guard in list(_guards)):
@@ -201,7 +202,6 @@ class MarkerGuard:
         while self._thread is not None and self.is_busy:
             self._thread.join(LONGEST_PAUSE_SECONDS)
             if self.hold:
-                self.sleep(0)
                 _run_checks()
         if self._error is not None:
             raise self._error

@@ -53,8 +53,7 @@ class Probe:
 
     def new_consumer(self, group: str) -> Consumer:
         """Return a consumer that reads the stable offsets of a group, and never joins it."""
-        own = {"group.id": group, "isolation.level": "read_committed", "enable.auto.commit": False}
-        return Consumer(self.configuration | own)
+        return Consumer(self.configuration | client_config.group_properties(group))
 
     def stable_offsets(self, group: str, places: Collection[PartitionKey]) -> dict[PartitionKey, int] | None:
         """Return a group's offsets, or None if they are withheld or its coordinator does not answer."""

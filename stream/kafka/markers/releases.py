@@ -1,6 +1,8 @@
 """Tells whether the brokers are known to be older than the first release that drops markers."""
 
+import threading
 import time
+from weakref import WeakValueDictionary
 
 from confluent_kafka import KafkaException
 from confluent_kafka.admin import ConfigResource, ResourceType
@@ -8,6 +10,7 @@ from confluent_kafka.admin import ConfigResource, ResourceType
 from tocsin.stream.base.common.threads import start_thread
 from tocsin.stream.base.config.settings import Settings
 from tocsin.stream.kafka import client_config, clients
+from tocsin.stream.kafka.logins import login_key
 from tocsin.stream.kafka.markers.probe import Probe
 
 OF_EVERY_RELEASE, SINCE_4_3 = "transaction.state.log.load.buffer.size", "cordoned.log.dirs"
@@ -18,29 +21,42 @@ ANSWER_SECONDS = 2.0
 FRESH_SECONDS = 20.0
 """Brokers are upgraded while jobs run, and that is when partitions lose their leaders."""
 
+_known: WeakValueDictionary[str, Releases] = WeakValueDictionary()
+
 
 def may_drop_markers(settings: Settings) -> bool:
     """Ask the brokers once."""
-    return Releases(Probe(client_config.common(settings))).may_drop_markers()
+    return Releases(settings).may_drop_markers()
 
 
 class Releases:
     """The latest knowledge about the brokers. Any thread may use it."""
 
-    def __init__(self, probe: Probe) -> None:
-        self._probe = probe
+    def __init__(self, settings: Settings) -> None:
+        self._probe = Probe(client_config.common(settings))
+        self._lock = threading.Lock()
         self._are_old = False
         self._asked_at: float | None = None
 
+    @staticmethod
+    def of(settings: Settings) -> Releases:
+        """Return what this process's guards know about the brokers of these settings."""
+        return _known.setdefault(login_key(settings), Releases(settings))
+
     def may_drop_markers(self) -> bool:
-        """Return the latest answer, and renew it in the background if it is stale. Only the first call waits."""
-        if self._asked_at is None:
-            self._asked_at = time.monotonic()
-            self._ask()
-        elif time.monotonic() - self._asked_at > FRESH_SECONDS:
-            self._asked_at = time.monotonic()
-            start_thread("broker-releases", self._ask)
+        """Return the latest answer, and renew it in the background if it is stale. Only the first one is waited for."""
+        with self._lock:
+            if self._asked_at is None:
+                self._asked_at = time.monotonic()
+                self._ask()
+            elif time.monotonic() - self._asked_at > FRESH_SECONDS:
+                self._asked_at = time.monotonic()
+                start_thread("broker-releases", self._ask)
         return not self._are_old
+
+    def disconnect(self) -> None:
+        """Drop the client. The next renewal creates another."""
+        self._probe.renew()
 
     def _ask(self) -> None:
         try:

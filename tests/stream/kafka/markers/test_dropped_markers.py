@@ -34,6 +34,7 @@ from tocsin.stream.kafka.markers.deferrals import Deferrals
 from tocsin.stream.kafka.markers.guard import MarkerGuard, describe_holds
 from tocsin.stream.kafka.markers.java_client import RequestFailed
 from tocsin.stream.kafka.markers.probe import Probe
+from tocsin.stream.kafka.markers.releases import Releases
 from tocsin.stream.monitoring.endpoint import JobState
 from tocsin.stream.monitoring.instruments import Instruments
 
@@ -102,6 +103,13 @@ def test_only_brokers_before_4_3_need_no_guard(pair, broker):
     for servers, is_needed in (broker.bootstrap_servers, False), (pair.first.bootstrap_servers, True):
         with closing(MarkerGuard(load_settings(None, [f"kafka.bootstrap_servers={servers}"], {}), "id")) as own:
             assert own.is_needed == is_needed
+
+
+def test_the_guards_of_a_process_ask_for_the_release_once(pair, monkeypatch):
+    settings, asked, ask = load_settings(None, [*pair.login, "kafka.client.client.id=once"], {}), [], Releases._ask
+    monkeypatch.setattr(Releases, "_ask", lambda self: asked.append(ask(self)))
+    with closing(MarkerGuard(settings, "one")) as one, closing(MarkerGuard(settings, "other")) as other:
+        assert (one.is_needed, other.is_needed, len(asked)) == (True, True, 1)
 
 
 def test_without_the_guard_the_next_transaction_decides(new_job):
@@ -213,6 +221,7 @@ def test_output_of_the_jvm_does_not_disturb_a_repair(new_job, monkeypatch):
 
 def test_a_stop_ends_the_hold_of_a_start(new_job):
     job = new_job()
+    job.open_transaction("old")  # an id that was never used is not held
     with job.pair.second_away(), guard.interrupted_by(lambda: 1 / 0), pytest.raises(ZeroDivisionError):
         job.start()
 
