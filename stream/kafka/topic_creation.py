@@ -85,8 +85,8 @@ def _replication_factors(client: AdminClient, settings: Settings) -> list[int]:
     """
     if settings.topics.replication_factor is not None:
         return [settings.topics.replication_factor]
-    if _read_default_factor(client) >= REPLICAS:
-        return [BROKERS_DEFAULT]
+    if (default := _read_default_factor(client)) >= REPLICAS:
+        return [default, BROKERS_DEFAULT]  # for -1, a controller on a node of its own takes its own default
     return [*range(REPLICAS, 1, -1), BROKERS_DEFAULT, 1]
 
 

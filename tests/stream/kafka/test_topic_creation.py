@@ -10,7 +10,7 @@ from tests.faults.cluster import started_cluster
 from tests.support.stream.brokers import Broker
 from tests.support.stream.own_topics import settings_of_its_own
 from tests.support.waiting import wait_for
-from tocsin.stream.kafka import clients, topics
+from tocsin.stream.kafka import clients, topic_creation, topics
 from tocsin.stream.kafka.finalization import AdminClient
 
 
@@ -49,6 +49,19 @@ def test_a_high_default_is_not_lowered():
         pytest.raises(tocsin.TocsinError, match=r"replication factor of 4 cannot be reached.*topics\.replication_f"),
     ):
         topics.ensure_topics(settings_of_its_own(broker))
+
+
+def test_the_brokers_default_is_named_because_a_separate_controller_has_its_own(broker, monkeypatch):
+    create, asked = AdminClient.create_topics, []
+
+    def note_factor(client, new, **options):
+        asked.append(new[0].replication_factor)
+        return create(client, new, **options)
+
+    monkeypatch.setattr(AdminClient, "create_topics", note_factor)
+    monkeypatch.setattr(topic_creation, "_read_default_factor", lambda _: 4)
+    topics.ensure_topics(settings_of_its_own(broker))
+    assert asked == [4, -1]
 
 
 def test_a_single_broker_gets_one_replica(broker):
