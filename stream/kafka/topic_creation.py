@@ -1,6 +1,7 @@
 """Creates topics with enough replicas, and with as much of their configuration as the brokers accept."""
 
 import time
+from collections import defaultdict
 from collections.abc import Collection, Mapping
 from contextlib import suppress
 from itertools import combinations, product
@@ -50,7 +51,7 @@ def create_topics(
     """
     omissions = [chosen for count in range(len(optional) + 1) for chosen in combinations(optional, count)]
     missing = dict(wanted)
-    failures: dict[str, TocsinError] = {}
+    failures: dict[str, dict[int, KafkaError]] = defaultdict(dict)  # the latest refusal of each factor
     for omitted, factor in product(omissions, _replication_factors(client, settings)):
         configs = {name: {key: config[key] for key in config if key not in omitted} for name, config in missing.items()}
         new = [NewTopic(name, partitions, factor, config=config) for name, config in configs.items()]
@@ -59,18 +60,17 @@ def create_topics(
                 answer.result()
             except KafkaException as error:
                 if (code := error.args[0].code()) != KafkaError.TOPIC_ALREADY_EXISTS:
-                    failure = _explain(settings, name, partitions, factor, configs[name], error.args[0])
                     if code not in _REFUSALS:
-                        raise failure from error
-                    if code in REFUSED_CONFIGURATION or name not in failures:  # too few brokers would hide that cause
-                        failures[name] = failure
+                        raise _explain(settings, name, partitions, configs[name], {factor: error.args[0]}) from error
+                    failures[name][factor] = error.args[0]
                     continue
             if absent := sorted(missing.pop(name).keys() - configs[name].keys()):
                 LOG.warning("the brokers refuse to set %s, so the topic %s has their own", " and ".join(absent), name)
         if not missing:
             _await_leaders(client, list(wanted))
             return
-    raise failures[next(iter(missing))]
+    name = next(iter(missing))
+    raise _explain(settings, name, partitions, configs[name], failures[name])
 
 
 def format_config(config: TopicConfig) -> str:
@@ -102,8 +102,14 @@ def _read_default_factor(client: AdminClient) -> int:
 
 
 def _explain(
-    settings: Settings, name: str, partitions: int, factor: int, config: TopicConfig, error: KafkaError
+    settings: Settings, name: str, partitions: int, config: TopicConfig, errors: Mapping[int, KafkaError]
 ) -> TocsinError:
+    """Give each distinct reason once, with its first factor. A factor's own refusal can hide the real cause."""
+    refused = {factor: error for factor, error in errors.items() if error.code() in REFUSED_CONFIGURATION}
+    factors: dict[str, int] = {}
+    for factor, error in (refused or errors).items():
+        factors.setdefault(error.str(), factor)
+    reasons = "; nor with ".join(f"replication factor {factor}: {reason}" for reason, factor in factors.items())
     if (denied := as_acl_error(settings, error, "Create", name)) is not None:
         # Without the Describe permission, an existing topic looks missing.
         return TocsinError(
@@ -113,10 +119,7 @@ def _explain(
     remedy = "change topics.partitions or topics.replication_factor, or create the topic yourself"
     if error.code() in REFUSED_CONFIGURATION:
         remedy = f"the brokers must allow {format_config(config)}; if they do, {remedy}"
-    return error_type(error)(
-        f"cannot create the topic {name} with {partitions} partitions and replication factor {factor}: {error.str()}; "
-        f"{remedy}"
-    )
+    return error_type(error)(f"cannot create the topic {name} with {partitions} partitions and {reasons}; {remedy}")
 
 
 def _await_leaders(client: AdminClient, names: list[str]) -> None:

@@ -84,3 +84,15 @@ def test_a_service_that_takes_only_its_default_gets_every_setting(broker, monkey
     assert topics.tombstone_retention_seconds(settings) == topics.WEEK_MS / 1000
     with pytest.raises(tocsin.TocsinError, match="replication factor 1: not allowed"):
         topics.ensure_topics(settings_of_its_own(broker, "topics.replication_factor=1"))
+
+
+def test_the_refusal_of_a_lower_factor_does_not_hide_the_cause(broker, monkeypatch):
+    def create_with_policy(client, new, **options):
+        reason = "too many partitions" if new[0].replication_factor in (3, -1) else "the factor must be 3"
+        (refusal := Future()).set_exception(KafkaException(KafkaError(KafkaError.POLICY_VIOLATION, reason)))
+        return {topic.topic: refusal for topic in new}
+
+    monkeypatch.setattr(AdminClient, "create_topics", create_with_policy)
+    reasons = "factor 3: too many partitions; nor with replication factor 2: the factor must be 3; the brokers"
+    with pytest.raises(tocsin.TocsinError, match=reasons):
+        topics.ensure_topics(settings_of_its_own(broker))
