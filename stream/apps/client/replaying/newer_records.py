@@ -2,7 +2,7 @@
 
 A copy keeps its event's timestamp, so that tells whether a key's latest record is newer than a dead letter. Where the
 timestamps are equal, or the brokers have set them, the order in the events topic decides. That topic also shows the
-tombstones that the destination has dropped by now.
+tombstones that the destination has dropped by now. A notification has no original, so its rejection's time counts.
 """
 
 import time
@@ -125,7 +125,7 @@ class NewerRecords:
             if (key := self._keys.get(id(letter))) is None:
                 continue
             version, millis = latest.get(key, dropped), letter.event_timestamp or letter.timestamp
-            if version.has_event_time and letter.event_timestamp and version.millis > millis:
+            if version.has_event_time and (letter.event_timestamp or letter.offset < 0) and version.millis > millis:
                 self._outdated[id(letter)] = OVERWRITTEN
             elif version.millis >= millis:
                 doubts.append(_Doubt(letter, key, version))
@@ -133,6 +133,11 @@ class NewerRecords:
         for letter, _, version in doubts:
             if (is_outdated := verdicts.get(id(letter))) is None and version is dropped:
                 unchecked += 1
+            elif letter.offset < 0:
+                self._outdated[id(letter)] = (
+                    f"its key has a record in {self._topic} that may be newer, and the timestamps cannot tell; if the "
+                    f"notification is still wanted, write it there yourself"
+                )
             elif is_outdated is None:
                 self._outdated[id(letter)] = (
                     f"its key has a record in {self._topic} that may be newer, and its original cannot be read to "

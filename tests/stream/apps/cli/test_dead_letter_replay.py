@@ -263,6 +263,23 @@ def test_a_compacted_destination_gets_only_letters_that_follow_its_record_of_the
     assert outages.received("a")[3:] == [b"newest"]
 
 
+def test_a_notification_is_compared_with_a_compacted_destination_by_the_time_of_its_rejection(outages):
+    outages.create("a", **COMPACTED)
+    line, topic = outages.line, outages.topic("a")
+    line.produce(topic, [{"key": b"k", "value": b"present", "timestamp": NOW - 20}])
+    old, new, newest = (
+        tocsin.DeadLetter("destination.missing", "", topic, -1, -1, NOW - age, b"k", b"%d" % age, destination=topic)
+        for age in (30, 10, 5)
+    )
+    with tocsin.Client(settings=load_settings(environ=line.environment)) as client:
+        assert client.replay([old, new]).skipped == [(old, OVERWRITTEN)]
+        assert client.replay([newest]).sent == [newest], "the copy of an earlier letter is not newer"
+        [(_, why)] = client.replay([newest]).failed
+    assert "may be newer" in why
+    assert "grant" not in why
+    assert outages.received("a") == [b"present", b"10", b"5"]
+
+
 def test_a_destination_without_compaction_gets_every_letter(outages):
     outages.create("a")
     outages.reject("a", b"old", millis=NOW - 1)
