@@ -24,6 +24,7 @@ from tocsin.stream.apps.client.results import OVERWRITTEN, DeadLetter
 from tocsin.stream.base.common.offsets import Offsets
 from tocsin.stream.base.common.wording import format_count
 from tocsin.stream.kafka import client_config, clients
+from tocsin.stream.kafka.errors import unreachable_error
 from tocsin.stream.kafka.ranges import read_range
 
 
@@ -44,12 +45,12 @@ class _Doubt(NamedTuple):
 
 
 def find_newer_records(connection: Connection, topic: str, letters: Sequence[DeadLetter]) -> NewerRecords | None:
-    """Read a destination if it is compacted. Warn if that is unknown.
+    """Read a destination if it is compacted. Warn if the brokers refuse to tell.
 
     Raises
     ------
     TocsinError
-        The destination cannot be read.
+        The destination cannot be read, or the brokers do not respond.
     """
     if all(letter.key is None for letter in letters):
         return None
@@ -60,6 +61,8 @@ def find_newer_records(connection: Connection, topic: str, letters: Sequence[Dea
             lambda: admin.describe_configs([resource], request_timeout=clients.request_seconds())[resource].result()
         )
     except KafkaException as error:
+        if error.args[0].code() in clients.TRANSIENT_ERRORS:
+            raise unreachable_error(connection.settings, error) from error
         connection.warn(
             f"cannot tell whether {topic} is compacted ({error.args[0].str()}), so the replay can overwrite newer "
             f"records there; grant this client DescribeConfigs on the topic"

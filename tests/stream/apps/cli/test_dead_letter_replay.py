@@ -8,7 +8,7 @@ import time
 from contextlib import closing
 
 import pytest
-from confluent_kafka import Consumer, Producer, TopicPartition
+from confluent_kafka import Consumer, KafkaError, KafkaException, Producer, TopicPartition
 from confluent_kafka.admin import AdminClient, NewTopic
 
 import tocsin
@@ -18,6 +18,7 @@ from tocsin.stream.apps.client.reading.reader import TopicReader
 from tocsin.stream.apps.client.replaying import redelivery, replay_marks
 from tocsin.stream.apps.client.results import OVERWRITTEN, REPLAYED
 from tocsin.stream.base.config.settings import load_settings
+from tocsin.stream.kafka import clients, finalization
 from tocsin.stream.kafka.dead_letter_record import dead_letter_record, record_bytes
 
 NOW = time.time_ns() // 1_000_000
@@ -278,6 +279,21 @@ def test_a_notification_is_compared_with_a_compacted_destination_by_the_time_of_
     assert "may be newer" in why
     assert "grant" not in why
     assert outages.received("a") == [b"present", b"10", b"5"]
+
+
+def test_a_letter_stays_new_if_the_question_about_compaction_times_out(outages, monkeypatch):
+    def time_out(*_, **__):
+        raise KafkaException(KafkaError(KafkaError._TIMED_OUT))
+
+    outages.create("a", **COMPACTED)
+    outages.reject("a", b"old", millis=NOW - 1)
+    outages.forward("a", None)
+    with tocsin.Client(settings=load_settings(environ=outages.line.environment)) as client:
+        letters = client.dead_letters()
+        monkeypatch.setattr(finalization.AdminClient, "describe_configs", time_out)
+        monkeypatch.setattr(clients, "RETRY_SECONDS", 1)
+        assert len(client.replay(letters).failed) == 1
+    assert outages.received("a") == [None]
 
 
 def test_a_destination_without_compaction_gets_every_letter(outages):
