@@ -206,6 +206,8 @@ def test_offsets_that_a_job_left_behind_before_it_moved_all_its_topics_do_not_st
     with closing(TransactionalOutput(first, "events", first.topics.events, 2)) as earlier:
         earlier.begin_at({0: 20, 1: 25})
     assert instances.run(standby=False) == {0: 0, 1: 0}
+    instances.use_topics(events=f"{first.topics.events}-third")
+    assert instances.run(standby=False) == {0: 0, 1: 0}, "only the event topics have changed"
 
 
 def test_the_marker_has_its_golden_form_and_that_of_0_6_0_is_read(instances):
