@@ -151,6 +151,7 @@ class KafkaGateway(Gateway):
             )
         if options.group is None:
             reader = TopicReader(self._settings, topics[0], options.from_beginning, self._connection, others=topics[1:])
+            reader.watch()
             return Stream(reader, decode, options.timeout)
         member = GroupReader(self._connection, options.group, topics, chosen, options.auto_commit)
         return Stream(member, decode, options.timeout, member.commit)

@@ -105,3 +105,10 @@ def test_a_stream_tells_of_a_topic_that_was_replaced_between_two_reads(job, monk
         recreate(job, first, 2)
         with pytest.raises(tocsin.TocsinError, match="the topic was deleted"):
             wait_for(lambda: reader.read(0.05), 30)
+
+
+def test_a_stream_tells_of_a_topic_that_was_replaced_before_its_first_read(job, client):
+    with client.notifications(timeout=10) as stream:
+        recreate(job, job.topics.notifications, 2)
+        with pytest.raises(tocsin.TocsinError, match="the topic was deleted"):
+            next(stream)
