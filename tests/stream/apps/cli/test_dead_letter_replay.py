@@ -12,11 +12,12 @@ from confluent_kafka import Consumer, KafkaError, KafkaException, Producer, Topi
 from confluent_kafka.admin import AdminClient, NewTopic
 
 import tocsin
+from tests.e2e.harness import set_topic_config
 from tests.support.waiting import wait_for
 from tocsin.schemas.records import DeadLetter
 from tocsin.stream.apps.client.reading.reader import TopicReader
 from tocsin.stream.apps.client.replaying import redelivery, replay_marks
-from tocsin.stream.apps.client.results import OVERWRITTEN, REPLAYED
+from tocsin.stream.apps.client.results import GONE, OVERWRITTEN, REPLAYED
 from tocsin.stream.base.config.settings import load_settings
 from tocsin.stream.kafka import clients, finalization
 from tocsin.stream.kafka.dead_letter_record import dead_letter_record, record_bytes
@@ -248,7 +249,7 @@ def test_an_open_transaction_of_the_job_hides_no_mark(outages, monkeypatch):
 
 
 @pytest.mark.parametrize("clock", ["CreateTime", "LogAppendTime"])
-@pytest.mark.parametrize("step", [0, 1], ids=["one millisecond", "rising times"])
+@pytest.mark.parametrize("step", [0, 1, -1], ids=["one millisecond", "rising times", "falling times"])
 def test_a_compacted_destination_gets_only_letters_that_follow_its_record_of_their_key(outages, clock, step):
     outages.create("a", **COMPACTED, **{"message.timestamp.type": clock})
     outages.reject("a", b"old", LARGE, millis=NOW - step)
@@ -279,6 +280,38 @@ def test_a_notification_is_compared_with_a_compacted_destination_by_the_time_of_
     assert "may be newer" in why
     assert "grant" not in why
     assert outages.received("a") == [b"present", b"10", b"5"]
+
+
+def compact_events(outages, tombstone_ms=86_400_000):
+    for name, value in (COMPACTED | {"delete.retention.ms": str(tombstone_ms)}).items():
+        set_topic_config(outages.line.bootstrap, outages.line.events, name, value)
+
+
+@pytest.mark.parametrize("newer", [None, b"{}"], ids=["tombstone", "value"])
+def test_an_event_does_not_overwrite_a_newer_record_in_a_compacted_events_topic(outages, newer):
+    compact_events(outages)
+    outages.reject("", b"{old")
+    outages.line.produce(outages.line.events, [{"key": b"k", "value": newer, "timestamp": NOW - 1, "partition": 0}])
+    done = outages.replay("--reason", "event")
+    assert (done.returncode, OVERWRITTEN in done.stderr) == (0, True)
+    assert [record.value() for record in outages.line.messages(outages.line.events)] == [b"{old", newer]
+
+
+def test_the_latest_event_of_a_key_returns_to_a_compacted_events_topic_again_and_again(outages):
+    compact_events(outages)
+    outages.reject("", b"{old", b"{latest")
+    for _ in range(2):
+        assert outages.replay("--reason", "event", "--again").returncode == 0
+    assert [record.value() for record in outages.line.messages(outages.line.events)] == [b"{old", *[b"{latest"] * 3]
+
+
+def test_an_event_stays_deleted_after_its_topic_has_dropped_the_tombstone(outages):
+    compact_events(outages, tombstone_ms=1_000)
+    events = outages.line.events
+    outages.line.produce(events, [{"key": b"other", "value": b"{}", "partition": 0}] * 2)
+    old = tocsin.DeadLetter("event.json", "", events, 0, 1, NOW - 60_000, b"k", b"{")
+    with tocsin.Client(settings=load_settings(environ=outages.line.environment)) as client:
+        assert client.replay([old]).skipped == [(old, GONE)]
 
 
 def test_a_letter_stays_new_if_the_question_about_compaction_times_out(outages, monkeypatch):

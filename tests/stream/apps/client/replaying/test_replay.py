@@ -3,7 +3,7 @@
 import msgspec
 
 import tocsin
-from tocsin.stream.apps.client.replaying.replay import REPLAY_HEADER
+from tocsin.stream.apps.client.replaying.repetitions import REPLAY_HEADER
 from tocsin.stream.apps.client.results import GONE, SUPERSEDED
 from tocsin.stream.apps.client.writing.transaction import Transactions
 from tocsin.stream.records.record_headers import ORIGINAL_TIME_HEADER
