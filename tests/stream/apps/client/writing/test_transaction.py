@@ -1,0 +1,17 @@
+"""A transaction that fails says why, and leaves nothing open."""
+
+import random
+
+import pytest
+
+import tocsin
+from tocsin.stream.apps.client.writing.transaction import Transactions, Write
+
+
+def test_a_record_that_the_brokers_reject_is_named_although_others_are_purged_first(job):
+    job.configure(**{"kafka.client.message.max.bytes": 2**23})
+    writes = [Write(b"large", random.Random(1).randbytes(2**21), [], 0), *[Write(b"small", b"", [], 0)] * 20_000]
+    with tocsin.Client(settings=job.settings) as client:
+        transactions = Transactions(client.connection, "import")
+        with pytest.raises(tocsin.TocsinError, match="too large for a Kafka record"), transactions.transaction():
+            transactions.send(writes)
