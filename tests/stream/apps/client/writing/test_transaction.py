@@ -15,3 +15,13 @@ def test_a_record_that_the_brokers_reject_is_named_although_others_are_purged_fi
         transactions = Transactions(client.connection, "import")
         with pytest.raises(tocsin.TocsinError, match="too large for a Kafka record"), transactions.transaction():
             transactions.send(writes)
+
+
+def test_ctrl_c_inside_the_producer_interrupts_the_transaction(client):
+    class Interrupted(str):
+        def __str__(self):
+            raise KeyboardInterrupt  # as the check for signals in str() does
+
+    transactions = Transactions(client.connection, "import")
+    with pytest.raises(KeyboardInterrupt), transactions.transaction():
+        transactions.send([Write(b"a", b"", [(Interrupted("tocsin.atomic"), b"")])])
