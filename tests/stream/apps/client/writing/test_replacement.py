@@ -223,7 +223,7 @@ def test_replacements_of_different_prefixes_all_succeed_and_spare_other_ids(job,
     assert job.filters().keys() == {"team10/old", "team1", "unread", *replaced}
 
 
-def test_an_aborted_replacement_is_repeated_unless_another_has_changed_its_ids(job, client, monkeypatch):
+def test_an_aborted_replacement_is_repeated_and_replaces_what_another_has_written_meanwhile(job, client, monkeypatch):
     send = Transactions.send
 
     def overtake_with(prefix):
@@ -238,13 +238,17 @@ def test_an_aborted_replacement_is_repeated_unless_another_has_changed_its_ids(j
     overtake_with("b/")
     client.replace({"a/first": "a = 1"}, prefix="a/")
     overtake_with("a/inner/")
-    with pytest.raises(tocsin.ConflictError, match="another replacement has changed ids that start with 'a/'"):
-        client.replace({"a/second": "a = 1"}, prefix="a/")
-    overtake_with("c/")
-    with pytest.raises(tocsin.ConflictError, match="another replacement has changed subscriptions"):
-        client.replace({"all": "a = 1"})
+    assert client.replace({"a/second": "a = 1"}, prefix="a/") == tocsin.Replacement(1, 0, 2, 0)
     job.catch_up()
-    assert job.filters().keys() == {"a/first", "a/inner/x", "b/x", "c/x"}
+    assert job.filters().keys() == {"a/second", "b/x"}
+    overtake_with("c/")
+    client.replace({"all": "a = 1", "b/y": "a = 2"})
+    job.catch_up()
+    assert job.filters().keys() == {"all", "b/y"}
+    overtake_with("b/")  # which removes an id that has seemed unchanged, and writes one that is about to be written
+    client.replace({"b/x": "a = 3", "b/y": "a = 2"})
+    job.catch_up()
+    assert job.filters() == {"b/x": "a = 3", "b/y": "a = 2"}
 
 
 @pytest.mark.parametrize(("prefix", "id_"), [("team1/", "team10/a"), ("team1", "team1/a"), ("", "a")])
