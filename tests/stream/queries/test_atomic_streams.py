@@ -92,6 +92,32 @@ def test_an_event_does_not_wait_for_transactions_after_a_boundary(job, start_eve
     feed.commit()
 
 
+def test_a_plain_producer_that_writes_between_all_requests_hides_no_boundary(job, start_event, monkeypatch):
+    job.start()
+    index_inside_the_second_transaction(job, feed := Feed(job, "a"))
+    own, high_watermarks = job.prepared.state.barrier, job.prepared.state.barrier._high_watermarks
+    monkeypatch.setattr(own, "_high_watermarks", lambda: (job.write("plain", "v = 0"), high_watermarks())[1])
+    event = start_event()
+    feed.commit()
+    wait_for(lambda: own.find_stop(job.prepared.progress.indexed, {0: 10**6, 1: 10**6}), PATIENCE)
+    feed.begin(3)
+    feed.commit()
+    feed.begin(4)
+    monkeypatch.setattr(failpoints, "reach", lambda at: at == "subscriptions.committed" and event.result(PATIENCE))
+    job.batch()
+    assert event.result(PATIENCE).items() >= {"a0": "v = 2", "a1": "v = 2"}.items()
+    feed.commit()
+
+
+def test_offsets_before_an_atomic_record_are_no_boundary_even_if_it_is_not_committed(job):
+    job.write("plain", "v = 0")
+    before = job.ends.of_all_records(job.source)
+    (feed := Feed(job, "a")).begin(1)
+    assert barrier.has_only_plain_records(job.settings, {}, before)
+    assert not barrier.has_only_plain_records(job.settings, {}, job.ends.of_all_records(job.source))
+    feed.commit()
+
+
 def test_with_a_limit_on_the_wait_the_version_still_moves_on(job):
     job.start(**{"subscriptions.max_wait_seconds": 0.01})
     limit, progress = job.plans.events().batches.versions.wait, job.prepared.progress
