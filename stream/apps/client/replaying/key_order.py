@@ -6,14 +6,15 @@ destination has dropped by now. Timestamps count only where the events topic can
 
 from collections import defaultdict
 from collections.abc import Iterable, Sequence
-from contextlib import suppress
 from hashlib import blake2b
 from itertools import chain, groupby
+from operator import attrgetter
 from typing import NamedTuple
 
 from confluent_kafka import TIMESTAMP_CREATE_TIME, Message
 
 from tocsin.schemas.errors import TocsinError
+from tocsin.schemas.state_errors import RetriableError
 from tocsin.stream.apps.client.connection import Connection
 from tocsin.stream.apps.client.reading.reader import explained_errors
 from tocsin.stream.apps.client.replaying.repetitions import first_position
@@ -24,9 +25,15 @@ from tocsin.stream.kafka.ranges import read_range
 from tocsin.stream.kafka.start_offsets import offsets_at
 from tocsin.stream.records.messages import headers_of
 
+type Source = tuple[str, int]
+"""A topic and a partition."""
+
 
 class Version(NamedTuple):
-    """A key's record. ``digest`` is None for a tombstone, and ``position`` is its `first_position`."""
+    """A key's record. ``digest`` is None for a tombstone, and ``position`` is its `first_position`.
+
+    One without a position stands for a tombstone that the topic may have dropped.
+    """
 
     digest: bytes | None
     millis: int
@@ -47,6 +54,11 @@ class Doubt(NamedTuple):
     letter: DeadLetter
     key: bytes
     version: Version
+
+    @property
+    def source(self) -> Source:
+        """Where the letter's event was."""
+        return self.letter.topic, self.letter.partition
 
     @property
     def millis(self) -> int:
@@ -73,51 +85,81 @@ def digest(value: bytes | None) -> bytes | None:
 
 
 def judge(connection: Connection, doubts: Sequence[Doubt]) -> list[bool | None]:
-    """Return whether each letter is outdated, or None if nothing tells."""
+    """Return whether each letter is outdated, or None if nothing tells.
+
+    Raises
+    ------
+    RetriableError
+        The brokers do not respond.
+    """
     is_open = (doubt for doubt in doubts if doubt.version.has_event_time or doubt.is_outdated_by_time() is None)
-    verdicts = _search_events(connection, is_open)
-    return [verdicts.get(id(doubt.letter), doubt.is_outdated_by_time()) for doubt in doubts]
-
-
-def _search_events(connection: Connection, doubts: Iterable[Doubt]) -> dict[int, bool]:
-    """Return whether each letter is outdated, by its identity. Leave out those whose originals cannot be read."""
-
-    def source(doubt: Doubt) -> tuple[str, int]:
-        return doubt.letter.topic, doubt.letter.partition
-
-    verdicts: dict[int, bool] = {}
-    for (topic, partition), group in groupby(sorted(doubts, key=source), source):
-        if topic in connection.settings.topics.event_topics and partition >= 0:
-            with suppress(TocsinError):
-                verdicts |= _search_partition(connection, topic, partition, list(group))
+    found = _search_events(connection, is_open)
+    verdicts = [found.get(id(doubt.letter), doubt.is_outdated_by_time()) for doubt in doubts]
+    # Letters from several partitions have no order but that of their timestamps.
+    newest: dict[bytes, dict[Source, int]] = defaultdict(dict)
+    for doubt, is_outdated in zip(doubts, verdicts, strict=True):
+        if not is_outdated:
+            newest[doubt.key][doubt.source] = doubt.millis
+    for number, doubt in enumerate(doubts):
+        if not verdicts[number] and len(by_source := newest[doubt.key]) > 1:
+            rival = max(millis for source, millis in by_source.items() if source != doubt.source)
+            if rival >= by_source[doubt.source]:
+                verdicts[number] = True if rival > by_source[doubt.source] else None
     return verdicts
 
 
-def _search_partition(connection: Connection, topic: str, partition: int, doubts: Sequence[Doubt]) -> dict[int, bool]:
-    beginning = connection.metadata().beginnings(topic).get(partition, 0)
-    end = connection.stable_end(topic).get(partition, 0)
-    by_key: dict[bytes | None, Doubt] = {}  # the letters of a key have the same version
+def _search_events(connection: Connection, doubts: Iterable[Doubt]) -> dict[int, bool | None]:
+    """Return the verdicts of the events topics, by the identity of the letter. Leave out those that time decides."""
+    verdicts: dict[int, bool | None] = {}
+    for (topic, partition), group in groupby(sorted(doubts, key=attrgetter("source")), attrgetter("source")):
+        if topic in connection.settings.topics.event_topics and partition >= 0:
+            try:
+                verdicts |= _search_partition(connection, topic, partition, list(group))
+            except RetriableError:
+                raise
+            except TocsinError:  # the topic is gone, or may not be read
+                continue
+    return verdicts
+
+
+def _search_partition(
+    connection: Connection, topic: str, partition: int, doubts: Sequence[Doubt]
+) -> dict[int, bool | None]:
+    by_key = {doubt.key: doubt for doubt in doubts}  # the letters of a key have the same version
     by_offset: dict[int, list[Doubt]] = defaultdict(list)
     for doubt in doubts:
-        if beginning <= doubt.letter.offset < end:
-            by_key[doubt.key] = doubt
-            by_offset[doubt.letter.offset].append(doubt)
-    start = min(by_offset, default=end)
-    if later := [doubt.version.millis for doubt in doubts if doubt.is_outdated_by_time()]:
-        start = min(start, offsets_at(connection.metadata(), topic, min(later)).get(partition, end))
-    sources: dict[bytes | None, int] = {}  # the offset of the last event that each key's version can be a copy of
-    found: list[Doubt] = []
+        by_offset[doubt.letter.offset].append(doubt)
+    sources: dict[bytes, int] = {}  # the offset of the last event that each key's version can be a copy of
+    originals: set[int] = set()  # the letters whose events are there
+    end = connection.stable_end(topic).get(partition, 0)
+    start = _find_start(connection, topic, partition, doubts)
     with explained_errors(connection.settings, [topic]):
         configuration = client_config.reader(connection.settings)
         for event in chain.from_iterable(read_range(configuration, topic, partition, start, end)):
             offset, key = event.offset() or 0, event.key()
-            if key in by_key and by_key[key].is_source(event):
+            if key is not None and key in by_key and by_key[key].is_source(event):
                 sources[key] = offset
-            found += (doubt for doubt in by_offset.get(offset, ()) if is_original(event, doubt.letter))
-    verdicts = {}
-    for doubt in found:
-        if doubt.key in sources:
-            verdicts[id(doubt.letter)] = sources[doubt.key] > doubt.letter.offset
-        else:  # the version is older, or from another partition or producer
-            verdicts[id(doubt.letter)] = bool(doubt.is_outdated_by_time())
+            originals.update(id(one.letter) for one in by_offset.get(offset, ()) if is_original(event, one.letter))
+    verdicts: dict[int, bool | None] = {}
+    for doubt in doubts:
+        letter, source = doubt.letter, sources.get(doubt.key)
+        if source is not None and source > letter.offset:
+            verdicts[id(letter)] = True
+        elif id(letter) in originals:
+            # Without a source, the version is from elsewhere, or from an earlier event that Kafka has removed.
+            is_earlier = source is not None or not doubt.version.position or doubt.is_outdated_by_time() is False
+            verdicts[id(letter)] = False if is_earlier else None
     return verdicts
+
+
+def _find_start(connection: Connection, topic: str, partition: int, doubts: Sequence[Doubt]) -> int:
+    """Return the offset from which a search finds the originals, and the sources of the versions that seem newer."""
+    beginning = connection.metadata().beginnings(topic).get(partition, 0)
+    start = min(doubt.letter.offset for doubt in doubts)
+    versions = [one.version for one in doubts if one.version.position and one.is_outdated_by_time() is not False]
+    if not all(version.has_event_time for version in versions):
+        return beginning
+    if versions:
+        millis = min(version.millis for version in versions)
+        start = min(start, offsets_at(connection.metadata(), topic, millis).get(partition, start))
+    return max(start, beginning)

@@ -59,18 +59,23 @@ class NewerRecords:
         self._topic = topic
         self._end: Offsets = {}
         self._keys: dict[int, bytes] = {}  # like the next two, by the identity of the letter
-        self._digests: dict[int, bytes | None] = {}
+        self._originals: dict[int, tuple[bytes, bytes | None]] = {}  # the position and the digest
         self._outdated: dict[int, str] = {}  # the reason
         for letter in letters:
             with suppress(Unrestorable):  # the replay reports it
                 if (whole := whole_letter(connection, letter)).key is not None:
-                    self._keys[id(letter)], self._digests[id(letter)] = whole.key, digest(whole.value)
+                    position = first_position(whole.headers, whole.partition, whole.offset)
+                    self._keys[id(letter)], self._originals[id(letter)] = whole.key, (position, digest(whole.value))
         self._wanted = set(self._keys.values())
         self._own: dict[bytes, deque[bytes | None]] = defaultdict(deque)  # sent, but not read yet
         self._written_since: set[bytes] = set()
         keyed, latest = [letter for letter in letters if id(letter) in self._keys], self._read_latest()
         compare = self._compare_events if letters[0].destination is None else self._compare_copies
-        compare(keyed, latest, time.time_ns() // 1_000_000 - tombstone_ms)
+        if unchecked := compare(keyed, latest, time.time_ns() // 1_000_000 - tombstone_ms):
+            connection.warn(
+                f"the topic {topic} gets {format_count(unchecked, 'record')} older than its delete.retention.ms, "
+                f"so a key that was deleted since can return; check those keys"
+            )
 
     def catch_up(self) -> None:
         """Note the keys that others have written since the replay began. The job writes only newer records."""
@@ -103,39 +108,38 @@ class NewerRecords:
         last = {(key, record.partition()): Version.of(record) for key, record in self._read()}
         return {key: version for (key, _), version in sorted(last.items(), key=lambda item: item[1].millis)}
 
-    def _compare_events(self, letters: Sequence[DeadLetter], latest: dict[bytes, Version], dropped_before: int) -> None:
-        """An event returns to its own topic, so it must still be the latest of its key there."""
-        beginnings = self._connection.metadata().beginnings(self._topic)
+    def _compare_events(self, letters: Sequence[DeadLetter], latest: dict[bytes, Version], dropped_before: int) -> int:
+        """Note the events that are not the latest of their keys. Return how many may follow a dropped tombstone."""
+        beginnings, unchecked = self._connection.metadata().beginnings(self._topic), 0
         for letter in letters:
-            is_retained = beginnings.get(letter.partition, 0) <= letter.offset < self._end.get(letter.partition, 0)
             if (version := latest.get(self._keys[id(letter)])) is not None:
-                position = first_position(letter.headers, letter.partition, letter.offset)
-                if (version.position, version.digest) != (position, self._digests[id(letter)]):
+                if (version.position, version.digest) != self._originals[id(letter)]:
                     self._outdated[id(letter)] = OVERWRITTEN
-            elif is_retained and min(letter.event_timestamp or letter.timestamp, letter.timestamp) <= dropped_before:
-                self._outdated[id(letter)] = GONE  # a tombstone has removed it, and has been dropped since
+            elif min(letter.event_timestamp or letter.timestamp, letter.timestamp) <= dropped_before:
+                if beginnings.get(letter.partition, 0) <= letter.offset < self._end.get(letter.partition, 0):
+                    self._outdated[id(letter)] = GONE  # not by retention, so by a tombstone
+                else:
+                    unchecked += 1
+        return unchecked
 
-    def _compare_copies(self, letters: Sequence[DeadLetter], latest: dict[bytes, Version], dropped_before: int) -> None:
+    def _compare_copies(self, letters: Sequence[DeadLetter], latest: dict[bytes, Version], dropped_before: int) -> int:
+        """Like `_compare_events`, for the letters of a destination."""
         dropped, unchecked = Version(None, dropped_before), 0
         doubts = [Doubt(letter, key := self._keys[id(letter)], latest.get(key, dropped)) for letter in letters]
-        for (letter, _, version), is_outdated in zip(doubts, judge(self._connection, doubts), strict=True):
+        for doubt, is_outdated in zip(doubts, judge(self._connection, doubts), strict=True):
             if is_outdated:
-                self._outdated[id(letter)] = OVERWRITTEN
-            elif is_outdated is None and version is dropped:
+                self._outdated[id(doubt.letter)] = OVERWRITTEN
+            elif is_outdated is None and doubt.version is dropped and doubt.is_outdated_by_time() is None:
                 unchecked += 1
             elif is_outdated is None:
-                self._outdated[id(letter)] = self._describe_doubt(letter)
-        if unchecked:
-            self._connection.warn(
-                f"the topic {self._topic} gets {format_count(unchecked, 'record')} older than its delete.retention.ms, "
-                f"so a key that was deleted since can return; check those keys"
-            )
+                self._outdated[id(doubt.letter)] = self._describe_doubt(doubt.letter)
+        return unchecked
 
     def _describe_doubt(self, letter: DeadLetter) -> str:
-        doubt = f"its key has a record in {self._topic} that may be newer"
+        doubt = f"its key has another record for {self._topic} that may be newer"
         if letter.offset < 0:
             return f"{doubt}, and the timestamps cannot tell; if the notification is wanted, write it there yourself"
         return (
-            f"{doubt}, and its original cannot be read to tell; grant this client Read on {letter.topic}, or publish "
-            f"the key's present value"
+            f"{doubt}, and {letter.topic} does not tell; grant this client Read on that topic if it lacks it, or "
+            f"publish the key's present value"
         )

@@ -1,76 +1,20 @@
 """``tocsin dead-letters --replay`` sends truncated records whole, tells of failures, and sends each once."""
 
 import json
-import random
 import signal
 import subprocess
 import time
 from contextlib import closing
 
 import pytest
-from confluent_kafka import Consumer, KafkaError, KafkaException, Producer, TopicPartition
-from confluent_kafka.admin import AdminClient, NewTopic
+from confluent_kafka import Consumer, Producer, TopicPartition
 
 import tocsin
-from tests.e2e.harness import set_topic_config
-from tests.support.waiting import wait_for
-from tocsin.schemas.records import DeadLetter
+from tests.support.stream.outages import LARGE, NOW, Outages
 from tocsin.stream.apps.client.reading.reader import TopicReader
 from tocsin.stream.apps.client.replaying import redelivery, replay_marks
-from tocsin.stream.apps.client.results import GONE, OVERWRITTEN, REPLAYED
+from tocsin.stream.apps.client.results import REPLAYED
 from tocsin.stream.base.config.settings import load_settings
-from tocsin.stream.kafka import clients, finalization
-from tocsin.stream.kafka.dead_letter_record import dead_letter_record, record_bytes
-
-NOW = time.time_ns() // 1_000_000
-COMPACTED = {"cleanup.policy": "compact"}
-LARGE = random.Random(0).randbytes(997_000)
-
-
-class Outages:
-    """The topics of a router, and dead letters as its job writes them."""
-
-    def __init__(self, line):
-        self.line, self.offset, self.admin = line, 0, AdminClient({"bootstrap.servers": line.bootstrap})
-        line.environment |= {"TOCSIN_JOB__EMIT": "forward", "TOCSIN_TOPICS__OUTPUTS": f"{line.prefix}.tenant.*"}
-        assert line("topics").returncode == 0
-
-    def topic(self, tenant):
-        return f"{self.line.prefix}.tenant.{tenant}"
-
-    def create(self, tenant, **config):
-        self.admin.create_topics([NewTopic(name := self.topic(tenant), 1, 1, config=config)])[name].result(30)
-        wait_for(lambda: name in self.admin.list_topics(timeout=10).topics, 30)
-
-    def reject(self, tenant, *values, headers=(), millis=NOW):
-        """Publish events, and a dead letter for each. Without a tenant, the job has rejected the events themselves."""
-        line, events, letters = self.line, [], []
-        for value in values:
-            events.append({"key": b"k", "value": value, "headers": [*headers], "timestamp": millis, "partition": 0})
-            reason, place = "destination.missing" if tenant else "event.json", (line.events, 0, self.offset)
-            letter = DeadLetter(b"k", value, reason, "", *place, tuple(headers), millis)
-            record = dead_letter_record(letter, record_bytes(1_048_588), tenant and self.topic(tenant))
-            letters.append(dict(zip(("key", "value", "headers"), record, strict=True), partition=self.offset % 2))
-            self.offset += 1
-        line.produce(line.events, events)
-        line.produce(line.dead_letters, letters)
-
-    def forward(self, tenant, value, millis=NOW):
-        """Publish an event, and its copy."""
-        record = {"key": b"k", "value": value, "timestamp": millis, "partition": 0}
-        for topic in (self.line.events, self.topic(tenant)):
-            self.line.produce(topic, [record])
-        self.offset += 1
-
-    def forget_events(self):
-        for answer in self.admin.delete_records([TopicPartition(self.line.events, 0, self.offset)]).values():
-            answer.result(30)
-
-    def replay(self, *options):
-        return self.line("dead-letters", "--replay", *(options or ("--reason", "destination")))
-
-    def received(self, tenant):
-        return [record.value() for record in self.line.messages(self.topic(tenant))]
 
 
 @pytest.fixture
@@ -246,131 +190,3 @@ def test_an_open_transaction_of_the_job_hides_no_mark(outages, monkeypatch):
         patch.setattr(TopicReader, "read_to", abort_after_the_first_batch)
         assert outages.replay().returncode == 0
     assert outages.received("a") == [b"1"]
-
-
-@pytest.mark.parametrize("clock", ["CreateTime", "LogAppendTime"])
-@pytest.mark.parametrize("step", [0, 1, -1], ids=["one millisecond", "rising times", "falling times"])
-def test_a_compacted_destination_gets_only_letters_that_follow_its_record_of_their_key(outages, clock, step):
-    outages.create("a", **COMPACTED, **{"message.timestamp.type": clock})
-    outages.reject("a", b"old", LARGE, millis=NOW - step)
-    outages.forward("a", None)
-    outages.reject("a", b"new", b"newest", millis=NOW + step)
-    done = outages.replay("--at", "0/3")
-    assert (done.returncode, outages.received("a")) == (0, [None, b"new"])
-    done = outages.replay()
-    assert (done.returncode, done.stderr.count(OVERWRITTEN)) == (0, 2)
-    assert outages.received("a") == [None, b"new", b"newest"]
-    assert outages.line("dead-letters", "--new").stdout == ""
-    assert outages.replay("--last", "4", "--again").returncode == 0
-    assert outages.received("a")[3:] == [b"newest"]
-
-
-def test_a_notification_is_compared_with_a_compacted_destination_by_the_time_of_its_rejection(outages):
-    outages.create("a", **COMPACTED)
-    line, topic = outages.line, outages.topic("a")
-    line.produce(topic, [{"key": b"k", "value": b"present", "timestamp": NOW - 20}])
-    old, new, newest = (
-        tocsin.DeadLetter("destination.missing", "", topic, -1, -1, NOW - age, b"k", b"%d" % age, destination=topic)
-        for age in (30, 10, 5)
-    )
-    with tocsin.Client(settings=load_settings(environ=line.environment)) as client:
-        assert client.replay([old, new]).skipped == [(old, OVERWRITTEN)]
-        assert client.replay([newest]).sent == [newest], "the copy of an earlier letter is not newer"
-        [(_, why)] = client.replay([newest]).failed
-    assert "may be newer" in why
-    assert "grant" not in why
-    assert outages.received("a") == [b"present", b"10", b"5"]
-
-
-def compact_events(outages, tombstone_ms=86_400_000):
-    for name, value in (COMPACTED | {"delete.retention.ms": str(tombstone_ms)}).items():
-        set_topic_config(outages.line.bootstrap, outages.line.events, name, value)
-
-
-@pytest.mark.parametrize("newer", [None, b"{}"], ids=["tombstone", "value"])
-def test_an_event_does_not_overwrite_a_newer_record_in_a_compacted_events_topic(outages, newer):
-    compact_events(outages)
-    outages.reject("", b"{old")
-    outages.line.produce(outages.line.events, [{"key": b"k", "value": newer, "timestamp": NOW - 1, "partition": 0}])
-    done = outages.replay("--reason", "event")
-    assert (done.returncode, OVERWRITTEN in done.stderr) == (0, True)
-    assert [record.value() for record in outages.line.messages(outages.line.events)] == [b"{old", newer]
-
-
-def test_the_latest_event_of_a_key_returns_to_a_compacted_events_topic_again_and_again(outages):
-    compact_events(outages)
-    outages.reject("", b"{old", b"{latest")
-    for _ in range(2):
-        assert outages.replay("--reason", "event", "--again").returncode == 0
-    assert [record.value() for record in outages.line.messages(outages.line.events)] == [b"{old", *[b"{latest"] * 3]
-
-
-def test_an_event_stays_deleted_after_its_topic_has_dropped_the_tombstone(outages):
-    compact_events(outages, tombstone_ms=1_000)
-    events = outages.line.events
-    outages.line.produce(events, [{"key": b"other", "value": b"{}", "partition": 0}] * 2)
-    old = tocsin.DeadLetter("event.json", "", events, 0, 1, NOW - 60_000, b"k", b"{")
-    with tocsin.Client(settings=load_settings(environ=outages.line.environment)) as client:
-        assert client.replay([old]).skipped == [(old, GONE)]
-
-
-def test_a_letter_stays_new_if_the_question_about_compaction_times_out(outages, monkeypatch):
-    def time_out(*_, **__):
-        raise KafkaException(KafkaError(KafkaError._TIMED_OUT))
-
-    outages.create("a", **COMPACTED)
-    outages.reject("a", b"old", millis=NOW - 1)
-    outages.forward("a", None)
-    with tocsin.Client(settings=load_settings(environ=outages.line.environment)) as client:
-        letters = client.dead_letters()
-        monkeypatch.setattr(finalization.AdminClient, "describe_configs", time_out)
-        monkeypatch.setattr(clients, "RETRY_SECONDS", 1)
-        assert len(client.replay(letters).failed) == 1
-    assert outages.received("a") == [None]
-
-
-def test_a_destination_without_compaction_gets_every_letter(outages):
-    outages.create("a")
-    outages.reject("a", b"old", millis=NOW - 1)
-    outages.forward("a", b"new")
-    assert (outages.replay().returncode, outages.received("a")) == (0, [b"new", b"old"])
-
-
-def test_a_letter_stays_new_if_nothing_tells_whether_it_is_outdated(outages):
-    outages.create("a", **COMPACTED)
-    outages.reject("a", b"old")
-    outages.forward("a", None)
-    outages.forget_events()
-    done = outages.replay()
-    assert (done.returncode, "may be newer" in done.stderr, outages.received("a")) == (1, True, [None])
-    assert len(outages.line("dead-letters", "--new").stdout.splitlines()) == 1
-
-
-def test_a_key_stays_deleted_after_the_destination_has_dropped_its_tombstone(outages):
-    old = NOW - 60_000
-    for tenant in "ab":
-        outages.create(tenant, **COMPACTED, **{"delete.retention.ms": "1000"})
-    outages.reject("a", b"deleted", millis=old)
-    outages.line.produce(outages.line.events, [{"key": b"k", "value": None, "timestamp": old + 1, "partition": 0}])
-    outages.offset += 1
-    assert (outages.replay().returncode, outages.received("a")) == (0, [])
-    outages.reject("b", b"unknown", millis=old + 2)
-    outages.forget_events()
-    done = outages.replay()
-    assert (done.returncode, "delete.retention.ms" in done.stderr, outages.received("b")) == (0, True, [b"unknown"])
-
-
-def test_a_record_that_the_job_writes_during_a_replay_is_newer_and_the_replays_own_are_not(outages, monkeypatch):
-    outages.create("a", **COMPACTED)
-    outages.reject("a", *numbers(0, 4))
-    deliver = redelivery._deliver
-
-    def be_overtaken_after_the_second(producer, topic, letters):
-        errors = deliver(producer, topic, letters)
-        if letters[0].value == b"1":
-            outages.forward("a", None)
-        return errors
-
-    monkeypatch.setattr(redelivery, "RECORDS_AT_ONCE", 1)
-    monkeypatch.setattr(redelivery, "_deliver", be_overtaken_after_the_second)
-    assert (outages.replay().returncode, outages.received("a")) == (0, [b"0", b"1", None])
