@@ -8,6 +8,7 @@ import pytest
 import tocsin
 from tocsin.stream.apps.client.lookup import compaction
 from tocsin.stream.apps.client.writing import replacement
+from tocsin.stream.apps.client.writing.replacement import NewSet
 from tocsin.stream.apps.client.writing.transaction import Transactions, Write
 from tocsin.stream.kafka.partitioners import partition_of
 
@@ -249,6 +250,12 @@ def test_an_aborted_replacement_is_repeated_and_replaces_what_another_has_writte
     client.replace({"b/x": "a = 3", "b/y": "a = 2"})
     job.catch_up()
     assert job.filters() == {"b/x": "a = 3", "b/y": "a = 2"}
+
+    planned = NewSet(client.settings, "b/")
+    planned.based_on = client.connection.end(job.settings.topics.subscriptions)
+    overtake_with("b/")
+    with pytest.raises(tocsin.ConflictError, match="another replacement came first"):
+        client.replace(planned)
 
 
 @pytest.mark.parametrize(("prefix", "id_"), [("team1/", "team10/a"), ("team1", "team1/a"), ("", "a")])
