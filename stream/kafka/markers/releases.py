@@ -1,5 +1,6 @@
 """Tells whether the brokers are known to be older than the first release that drops markers."""
 
+import math
 import threading
 import time
 from weakref import WeakValueDictionary
@@ -21,6 +22,9 @@ ANSWER_SECONDS = 2.0
 FRESH_SECONDS = 20.0
 """Brokers are upgraded while jobs run, and that is when partitions lose their leaders."""
 
+VALID_SECONDS = 3 * FRESH_SECONDS
+"""Nobody asks while an instance is a standby, for example."""
+
 _known: WeakValueDictionary[str, Releases] = WeakValueDictionary()
 
 
@@ -36,7 +40,7 @@ class Releases:
         self._probe = Probe(client_config.common(settings))
         self._lock = threading.Lock()
         self._are_old = False
-        self._asked_at: float | None = None
+        self._asked_at = -math.inf
 
     @staticmethod
     def of(settings: Settings) -> Releases:
@@ -44,12 +48,13 @@ class Releases:
         return _known.setdefault(login_key(settings), Releases(settings))
 
     def may_drop_markers(self) -> bool:
-        """Return the latest answer, and renew it in the background if it is stale. Only the first one is waited for."""
+        """Return the latest answer, and renew it in the background if it is stale. Wait only if none is valid."""
         with self._lock:
-            if self._asked_at is None:
-                self._asked_at = time.monotonic()
+            age = time.monotonic() - self._asked_at
+            if age > VALID_SECONDS:
+                self._asked_at, self._are_old = time.monotonic(), False
                 self._ask()
-            elif time.monotonic() - self._asked_at > FRESH_SECONDS:
+            elif age > FRESH_SECONDS:
                 self._asked_at = time.monotonic()
                 start_thread("broker-releases", self._ask)
         return not self._are_old

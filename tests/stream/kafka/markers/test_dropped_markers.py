@@ -110,6 +110,9 @@ def test_the_guards_of_a_process_ask_for_the_release_once(pair, monkeypatch):
     monkeypatch.setattr(Releases, "_ask", lambda self: asked.append(ask(self)))
     with closing(MarkerGuard(settings, "one")) as one, closing(MarkerGuard(settings, "other")) as other:
         assert (one.is_needed, other.is_needed, len(asked)) == (True, True, 1)
+        other._releases._are_old = True  # as before an upgrade of the brokers, during which nobody has asked
+        other._releases._asked_at -= 3_600
+        assert one.is_needed
 
 
 def test_without_the_guard_the_next_transaction_decides(new_job):
