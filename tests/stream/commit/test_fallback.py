@@ -118,7 +118,7 @@ def test_a_stop_is_recorded_only_if_the_driver_knows_how_far_the_tasks_got(job, 
 
     run = job.start("auto", LARGE, "job.max_matches_at_once=3000")
     if is_interrupted:
-        monkeypatch.setattr(IndexProgress, "sleep", stop)
+        monkeypatch.setattr(IndexProgress, "check_stop", stop)
         at("task.committed", stop)
     with suppress(Stopping):
         run.batch()

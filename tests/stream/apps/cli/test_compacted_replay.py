@@ -5,7 +5,7 @@ from confluent_kafka import KafkaError, KafkaException
 
 import tocsin
 from tests.e2e.harness import set_topic_config
-from tests.support.stream.outages import LARGE, NOW, Outages
+from tests.support.stream.undelivered import LARGE, NOW, Outages
 from tocsin.stream.apps.client.replaying import key_order, redelivery
 from tocsin.stream.apps.client.results import GONE, OVERWRITTEN
 from tocsin.stream.base.config.settings import load_settings

@@ -10,7 +10,7 @@ import pytest
 from confluent_kafka import Consumer, Producer, TopicPartition
 
 import tocsin
-from tests.support.stream.outages import LARGE, NOW, Outages
+from tests.support.stream.undelivered import LARGE, NOW, Outages
 from tocsin.stream.apps.client.reading.reader import TopicReader
 from tocsin.stream.apps.client.replaying import redelivery, replay_marks
 from tocsin.stream.apps.client.results import REPLAYED
