@@ -107,8 +107,9 @@ def _explain(
     """Give each distinct reason once, with its first factor. A factor's own refusal can hide the real cause."""
     refused = {factor: error for factor, error in errors.items() if error.code() in REFUSED_CONFIGURATION}
     factors: dict[str, int] = {}
-    for factor, error in (refused or errors).items():
-        factors.setdefault(error.str(), factor)
+    for factor, refusal in (refused or errors).items():
+        factors.setdefault(refusal.str(), factor)
+    *_, error = (refused or errors).values()  # the last one chooses the remedy
     reasons = "; nor with ".join(f"replication factor {factor}: {reason}" for reason, factor in factors.items())
     if (denied := as_acl_error(settings, error, "Create", name)) is not None:
         # Without the Describe permission, an existing topic looks missing.

@@ -70,13 +70,18 @@ class Doubt(NamedTuple):
         letter, version = self.letter, self.version
         if version.has_event_time and (letter.event_timestamp or letter.offset < 0):
             return None if version.millis == self.millis else version.millis > self.millis
-        return False if version.millis < min(self.millis, letter.timestamp) else None
+        return False if version.millis < earliest_millis(letter) else None
 
     def is_source(self, event: Message) -> bool:
         """Return whether the version can be a copy of an event with its key."""
         millis = event.timestamp()[1]
         has_its_time = not self.version.has_event_time or millis == self.version.millis or millis <= 0
         return has_its_time and digest(event.value()) == self.version.digest
+
+
+def earliest_millis(letter: DeadLetter) -> int:
+    """Return the time of a letter's event, or that of its rejection if the event's clock was ahead."""
+    return min(letter.event_timestamp or letter.timestamp, letter.timestamp)
 
 
 def digest(value: bytes | None) -> bytes | None:
@@ -95,16 +100,21 @@ def judge(connection: Connection, doubts: Sequence[Doubt]) -> list[bool | None]:
     is_open = (doubt for doubt in doubts if doubt.version.has_event_time or doubt.is_outdated_by_time() is None)
     found = _search_events(connection, is_open)
     verdicts = [found.get(id(doubt.letter), doubt.is_outdated_by_time()) for doubt in doubts]
-    # Letters from several partitions have no order but that of their timestamps.
+    rivals = _compare_partitions([doubt for doubt, verdict in zip(doubts, verdicts, strict=True) if not verdict])
+    return [rivals.get(id(doubt.letter), verdict) for doubt, verdict in zip(doubts, verdicts, strict=True)]
+
+
+def _compare_partitions(doubts: Sequence[Doubt]) -> dict[int, bool | None]:
+    """Return verdicts for the letters whose key has one in another partition that is later by its time, or as late."""
     newest: dict[bytes, dict[Source, int]] = defaultdict(dict)
-    for doubt, is_outdated in zip(doubts, verdicts, strict=True):
-        if not is_outdated:
-            newest[doubt.key][doubt.source] = doubt.millis
-    for number, doubt in enumerate(doubts):
-        if not verdicts[number] and len(by_source := newest[doubt.key]) > 1:
-            rival = max(millis for source, millis in by_source.items() if source != doubt.source)
-            if rival >= by_source[doubt.source]:
-                verdicts[number] = True if rival > by_source[doubt.source] else None
+    for doubt in doubts:
+        newest[doubt.key][doubt.source] = doubt.millis
+    verdicts: dict[int, bool | None] = {}
+    for doubt in doubts:
+        own = newest[doubt.key][doubt.source]
+        others = [millis for source, millis in newest[doubt.key].items() if source != doubt.source]
+        if others and max(others) >= own:
+            verdicts[id(doubt.letter)] = True if max(others) > own else None
     return verdicts
 
 
@@ -139,7 +149,9 @@ def _search_partition(
             offset, key = event.offset() or 0, event.key()
             if key is not None and key in by_key and by_key[key].is_source(event):
                 sources[key] = offset
-            originals.update(id(one.letter) for one in by_offset.get(offset, ()) if is_original(event, one.letter))
+            for doubt in by_offset.get(offset, ()):
+                if is_original(event, doubt.letter):
+                    originals.add(id(doubt.letter))
     verdicts: dict[int, bool | None] = {}
     for doubt in doubts:
         letter, source = doubt.letter, sources.get(doubt.key)

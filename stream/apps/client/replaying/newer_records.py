@@ -11,7 +11,7 @@ from confluent_kafka.admin import ConfigResource, ResourceType
 
 from tocsin.stream.apps.client.connection import Connection
 from tocsin.stream.apps.client.reading.reader import read_topic
-from tocsin.stream.apps.client.replaying.key_order import Doubt, Version, digest, judge
+from tocsin.stream.apps.client.replaying.key_order import Doubt, Version, digest, earliest_millis, judge
 from tocsin.stream.apps.client.replaying.repetitions import first_position
 from tocsin.stream.apps.client.replaying.truncated_letters import Unrestorable, whole_letter
 from tocsin.stream.apps.client.results import GONE, OVERWRITTEN, DeadLetter
@@ -115,7 +115,7 @@ class NewerRecords:
             if (version := latest.get(self._keys[id(letter)])) is not None:
                 if (version.position, version.digest) != self._originals[id(letter)]:
                     self._outdated[id(letter)] = OVERWRITTEN
-            elif min(letter.event_timestamp or letter.timestamp, letter.timestamp) <= dropped_before:
+            elif earliest_millis(letter) <= dropped_before:
                 if beginnings.get(letter.partition, 0) <= letter.offset < self._end.get(letter.partition, 0):
                     self._outdated[id(letter)] = GONE  # not by retention, so by a tombstone
                 else:
