@@ -19,6 +19,7 @@ from tocsin.stream.base.common.offsets import Offsets
 from tocsin.stream.base.common.wording import format_count
 from tocsin.stream.kafka import clients
 from tocsin.stream.kafka.errors import unreachable_error
+from tocsin.stream.kafka.topics import tombstone_seconds
 
 
 def find_newer_records(connection: Connection, topic: str, letters: Sequence[DeadLetter]) -> NewerRecords | None:
@@ -48,13 +49,17 @@ def find_newer_records(connection: Connection, topic: str, letters: Sequence[Dea
     values = {name: entry.value for name, entry in config.items()}
     if "compact" not in (values.get("cleanup.policy") or ""):
         return None
-    return NewerRecords(connection, topic, letters, int(values.get("delete.retention.ms") or 86_400_000))
+    dropped_before = round(1000 * max(0, time.time() - tombstone_seconds(values)))
+    return NewerRecords(connection, topic, letters, dropped_before)
 
 
 class NewerRecords:
-    """Tells which letters a compacted topic has a newer record for. It keeps tombstones for ``tombstone_ms``."""
+    """Tells which letters a compacted topic has a newer record for.
 
-    def __init__(self, connection: Connection, topic: str, letters: Sequence[DeadLetter], tombstone_ms: int) -> None:
+    The topic may have dropped the tombstones from before ``dropped_before``, a time in milliseconds.
+    """
+
+    def __init__(self, connection: Connection, topic: str, letters: Sequence[DeadLetter], dropped_before: int) -> None:
         self._connection = connection
         self._topic = topic
         self._end: Offsets = {}
@@ -71,7 +76,7 @@ class NewerRecords:
         self._written_since: set[bytes] = set()
         keyed, latest = [letter for letter in letters if id(letter) in self._keys], self._read_latest()
         compare = self._compare_events if letters[0].destination is None else self._compare_copies
-        if unchecked := compare(keyed, latest, time.time_ns() // 1_000_000 - tombstone_ms):
+        if unchecked := compare(keyed, latest, dropped_before):
             connection.warn(
                 f"the topic {topic} gets {format_count(unchecked, 'record')} older than its delete.retention.ms, "
                 f"so a key that was deleted since can return; check those keys"

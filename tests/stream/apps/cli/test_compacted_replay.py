@@ -1,7 +1,10 @@
 """A replay into a compacted topic restores no old value and no deleted key, and sends a key's latest letter."""
 
+from concurrent.futures import Future
+
 import pytest
 from confluent_kafka import KafkaError, KafkaException
+from confluent_kafka.admin import ConfigEntry
 
 import tocsin
 from tests.e2e.harness import set_topic_config
@@ -83,6 +86,18 @@ def test_an_event_stays_deleted_after_its_topic_has_dropped_the_tombstone(outage
     old = tocsin.DeadLetter("event.json", "", events, 0, 1, NOW - 60_000, b"k", b"{")
     with tocsin.Client(settings=load_settings(environ=outages.line.environment)) as client:
         assert client.replay([old]).skipped == [(old, GONE)]
+
+
+def test_no_key_counts_as_deleted_in_a_topic_that_keeps_its_tombstones_for_ever(outages, monkeypatch):
+    def describe(_, resources, **__):
+        config = COMPACTED | {"delete.retention.ms": "-1"}  # which Redpanda reports, and Kafka does not accept
+        (answer := Future()).set_result({name: ConfigEntry(name, value) for name, value in config.items()})
+        return dict.fromkeys(resources, answer)
+
+    outages.line.produce(outages.line.events, [{"key": b"other", "value": b"{}", "partition": 0}] * 2)
+    old = tocsin.DeadLetter("event.json", "", outages.line.events, 0, 1, NOW - 60_000, b"k", b"{")
+    monkeypatch.setattr(finalization.AdminClient, "describe_configs", describe)
+    assert replay(outages, old).sent == [old]
 
 
 def test_a_letter_stays_new_if_the_question_about_compaction_times_out(outages, monkeypatch):
