@@ -322,7 +322,7 @@ def test_fields_are_decoded_at_once_when_most_events_turn_out_to_need_them():
     for kind, is_complete in (("other", False), ("log", True)):
         for _ in range(40):
             assert len(matcher.match({"kind": kind, "text": "x"})) == (kind == "log")
-        assert matcher._current([]).decoder.projection.is_complete == is_complete
+        assert matcher._current()[1].decoder.projection.is_complete == is_complete
 
 
 @pytest.mark.parametrize("top", [None, 1])

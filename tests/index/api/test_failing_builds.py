@@ -9,9 +9,9 @@ import pytest
 from tests.support.failing_builds import fail_builds
 from tests.support.index.without_kernels import withhold_kernels
 from tocsin import Matcher, TocsinError
-from tocsin.index.updates import tail
 from tocsin.index.updates.memory import tail_changes
 from tocsin.index.updates.rebuilds.merge_policy import FACTOR
+from tocsin.index.updates.tail import costs
 
 BAD = {"bad": ""}
 
@@ -22,7 +22,7 @@ def ids(matcher, event, **options):
 
 @pytest.fixture(autouse=True)
 def every_change_is_built(monkeypatch):
-    monkeypatch.setattr(tail, "MAX_SUBSCRIPTIONS", 0)
+    monkeypatch.setattr(costs, "MAX_CHANGES", 0)
 
 
 @pytest.fixture
@@ -100,8 +100,8 @@ def test_a_directly_evaluated_version_is_in_effect_and_returns_after_a_rejection
     matcher.add_many({"kept": "a = 0", "s": "a = 0"})
     assert len(matcher) == 2
     with monkeypatch.context() as patch:
-        patch.setattr(tail, "MAX_SUBSCRIPTIONS", 2)
-        patch.setattr(tail, "BUILD_SECONDS", 60)
+        patch.setattr(costs, "MAX_CHANGES", 2)
+        patch.setattr(costs, "BUILD_SECONDS", 60)
         matcher.add_many({"s": "a = 1", "unbuildable": {"filter": "a = 1", "labels": BAD}})
         assert (ids(matcher, {"a": 1}), warned()) == (["s", "unbuildable"], [])
     matcher.add_many({id_: {"filter": "a = 2", "labels": BAD} for id_ in ("s", "kept")})

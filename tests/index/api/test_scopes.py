@@ -18,7 +18,7 @@ from tocsin import Matcher, ValidationError
 from tocsin.index.segments.record_metadata import metadata_note
 from tocsin.index.segments.stored_subscriptions import StoredSubscriptions
 from tocsin.index.segments.word_usage import has_changed_meaning, uses_stems
-from tocsin.index.updates import tail
+from tocsin.index.updates.tail import costs
 from tocsin.schemas.codecs.json_codec import decode_subscription, encode_subscription
 
 A, B = "tenant = 'a'", "tenant = 'b'"
@@ -29,7 +29,7 @@ RUN = {"per": "host", "on_change": True, "resolved": True}
 @pytest.fixture(params=["indexed", "tail"])
 def matcher(request, monkeypatch):
     """A matcher that indexes every change, or one that leaves them to the oracle."""
-    monkeypatch.setattr(tail, "BUILD_SECONDS", 0 if request.param == "indexed" else 1e9)
+    monkeypatch.setattr(costs, "BUILD_SECONDS", 0 if request.param == "indexed" else 1e9)
     return Matcher()
 
 

@@ -12,17 +12,17 @@ from tests.support.waiting import wait_for
 from tocsin import Matcher
 from tocsin.index.primitives.jit.cache import cached_only
 from tocsin.index.segments.manifest import latest
-from tocsin.index.updates import tail
 from tocsin.index.updates.memory import background_merge, merge_scheduler
 from tocsin.index.updates.memory.memory_segments import merge_segments
 from tocsin.index.updates.rebuilds.merge_policy import FACTOR
+from tocsin.index.updates.tail import costs
 
 IDS = [f"s{number}" for number in range(FACTOR)]
 
 
 @pytest.fixture(autouse=True)
 def every_merge_is_large(monkeypatch):
-    monkeypatch.setattr(tail, "MAX_SUBSCRIPTIONS", 0)
+    monkeypatch.setattr(costs, "MAX_CHANGES", 0)
     monkeypatch.setattr(merge_scheduler, "SMALL_MERGE", 0)
 
 
@@ -57,8 +57,8 @@ def test_changes_and_matches_go_on_during_a_merge(resume, monkeypatch):
     matcher.remove("s0")
     matcher.add("s1", "a = 2")
     assert ids(matcher) == IDS[2:]
-    monkeypatch.setattr(tail, "MAX_SUBSCRIPTIONS", 1)
-    monkeypatch.setattr(tail, "BUILD_SECONDS", 60)
+    monkeypatch.setattr(costs, "MAX_CHANGES", 1)
+    monkeypatch.setattr(costs, "BUILD_SECONDS", 60)
     matcher.add("s7", "a = 3")
     assert ids(matcher, 3) == ["s7"]
     monkeypatch.setattr(merge_scheduler, "SMALL_MERGE", 100)
@@ -195,7 +195,7 @@ def test_a_program_exits_quietly_during_a_merge(work):
     script = f"""
 import numpy
 from {__name__} import *
-tail.MAX_SUBSCRIPTIONS = merge_scheduler.SMALL_MERGE = 0
+costs.MAX_CHANGES = merge_scheduler.SMALL_MERGE = 0
 def merge_forever(*given):
     while True:
         {work}

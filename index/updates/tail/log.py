@@ -1,0 +1,170 @@
+"""The changes of a tail in the order in which they took effect. A version of the tail is a prefix of that log."""
+
+from collections.abc import Callable, Iterable, Iterator, Sequence, Set
+from functools import cached_property
+from time import thread_time
+from typing import NamedTuple
+
+import numpy as np
+
+from tocsin.index.contract.engine import Engine
+from tocsin.index.engines.block.engine import BlockEngine
+from tocsin.index.events.projection import Projection
+from tocsin.index.segments.stored_subscriptions import encode_body
+from tocsin.index.updates.tail import costs
+from tocsin.index.updates.tail.costs import Cost, EventSize, TooCostly
+from tocsin.index.updates.tail.derived import DerivedValues, cover, is_plain, is_translated
+from tocsin.index.updates.tail.requirements import NEVER, compile_requirement, name_code
+from tocsin.index.updates.tail.scan import NAME_SLOTS, Requirements
+from tocsin.index.updates.tail.scanner import Scanner
+from tocsin.schemas.records import Event, Subscription
+from tocsin.schemas.semantics.reference.oracle import match_subscription
+
+_WORDS, _WORDS_OF_ONE = 1 << 17, 1 << 12
+"""The room for all requirements, and for one. Where it runs out, more events are candidates."""
+
+_NEVER_REPLACED = np.iinfo(np.int64).max
+_NO_CODES = np.zeros(0, np.int64)
+
+
+class Entry:
+    """A subscription in the tail. Most are indexed before either of the other attributes is needed."""
+
+    def __init__(self, subscription: Subscription) -> None:
+        self.subscription = subscription
+
+    @cached_property
+    def body(self) -> bytes:
+        """Its stored form."""
+        return encode_body(self.subscription)
+
+    @cached_property
+    def cost(self) -> Cost:
+        """The oracle's time for it."""
+        return Cost.of(self.subscription, len(self.body))
+
+
+class TailVersion(NamedTuple):
+    """The first ``changes`` of a log. Threads may share it.
+
+    Attributes
+    ----------
+    projection
+        The attributes that the ``scanner`` reads.
+    stale
+        Contains each changed id that the segments of this version may still have. Later changes can add more.
+    """
+
+    log: ChangeLog
+    changes: int
+    scanner: Scanner
+    projection: Projection
+    stale: Set[str]
+
+
+class ChangeLog:
+    """Appends changes to arrays that never move, so that earlier versions stay valid. One thread appends at a time.
+
+    After an interrupted `append`, the earlier versions remain valid, but the log must not make another.
+
+    Attributes
+    ----------
+    entries
+        The subscription of each change, or None for a removal.
+    derived
+        The derived attributes of this tail, and perhaps of earlier ones.
+    """
+
+    def __init__(self, engine: Engine, derived: DerivedValues | None) -> None:
+        self.entries: list[Entry | None] = []
+        self.derived = derived
+        self._is_scanned = is_translated if isinstance(engine, BlockEngine) else is_plain  # others lack the kernels
+        self._latest: dict[str, int] = {}
+        self._names: set[str] = set()
+        self._reads: tuple[int, Scanner, Projection] | None = None  # for the first so many names
+
+    @cached_property
+    def _arrays(self) -> Requirements:
+        """Unused pages take no memory."""
+        return Requirements(
+            words=np.empty(_WORDS + costs.MAX_CHANGES),
+            start=np.zeros(costs.MAX_CHANGES + 1, np.int64),
+            replaced_by=np.full(costs.MAX_CHANGES, _NEVER_REPLACED),
+            uses=np.zeros(NAME_SLOTS, np.int64),
+            derived=_NO_CODES,
+            seconds=np.zeros(1),
+            max_seconds=float(costs.BUILD_SECONDS),
+        )
+
+    def append(self, id_: str, subscription: Subscription | None) -> None:
+        """Add or replace a subscription, or with None remove it. There is room for `costs.MAX_CHANGES`."""
+        arrays = self._arrays
+        change = len(self.entries)
+        start = arrays.start.item(change)
+        room = min(_WORDS_OF_ONE, _WORDS - start)
+        words, uses = NEVER if subscription is None else compile_requirement(subscription, self._is_scanned, room)
+        for name, bits in uses.items():
+            arrays.uses[name_code(name) & NAME_SLOTS - 1] |= bits
+        self._names.update(uses)
+        arrays.words[start : start + len(words)] = words
+        arrays.start[change + 1] = start + len(words)
+        if id_ in self._latest:
+            arrays.replaced_by[self._latest[id_]] = change
+        self._latest[id_] = change
+        self.entries.append(None if subscription is None else Entry(subscription))
+
+    def version(self, stale: Set[str]) -> TailVersion:
+        """Return the latest version."""
+        if self._reads is None or self._reads[0] != len(self._names):
+            self._reads = len(self._names), *self._plan_reads()
+        _, scanner, projection = self._reads
+        return TailVersion(self, len(self.entries), scanner, projection, stale or frozenset())
+
+    def live_entries(self) -> list[Entry]:
+        """Return the subscriptions of the latest version."""
+        return [entry for change in self._latest.values() if (entry := self.entries[change])]
+
+    def charge(self, seconds: float) -> None:
+        """Count some time against the cost of a build."""
+        self._arrays.seconds[0] += seconds
+
+    def decide(
+        self, candidates: Iterable[Sequence[int]], events: Sequence[Event], is_wanted: Callable[[Subscription], bool]
+    ) -> Iterator[tuple[int, list[tuple[Subscription, int]]]]:
+        """Evaluate ascending pairs of an event's row and a change. Yield each row with its matches and their scores.
+
+        Raises
+        ------
+        TooCostly
+            With these events, the tail would have cost as much time as a build.
+        """
+        by_row: dict[int, list[Entry]] = {}
+        for row, change in candidates:
+            if (entry := self.entries[change]) and is_wanted(entry.subscription):
+                by_row.setdefault(row, []).append(entry)
+        self._expect(sum([entry.cost.per_event for entries in by_row.values() for entry in entries]))
+        for row, entries in by_row.items():
+            started = thread_time()
+            event = events[row]
+            size = EventSize.of(event)
+            self._expect(sum([entry.cost.seconds(size) for entry in entries]))
+            scored = ((entry.subscription, match_subscription(entry.subscription, event)) for entry in entries)
+            yield row, [(subscription, points) for subscription, points in scored if points is not None]
+            self.charge(thread_time() - started)
+
+    def _expect(self, seconds: float) -> None:
+        if self._arrays.seconds.item() + seconds >= self._arrays.max_seconds:
+            raise TooCostly
+
+    def _plan_reads(self) -> tuple[Scanner, Projection]:
+        projection = Projection(frozenset(filter(is_plain, self._names)))
+        derived = None
+        if names := self._names - projection.names:
+            derived = cover(self.derived, names)
+            projection = Projection.union([projection, derived.matcher.projection])
+            self.charge(0 if derived is self.derived else costs.DERIVED_SECONDS)
+            self.derived = derived
+        if self._reads is not None and self._reads[1].derived is derived:
+            return self._reads[1], projection
+        codes = _NO_CODES if derived is None else derived.codes
+        return Scanner(self._arrays._replace(derived=codes), derived), projection
