@@ -11,7 +11,7 @@ import pytest
 from tests.support.index.wide_tables import FILTERS, POLICIES, draw_table
 from tests.support.seeds import seeds
 from tocsin import Matcher, TocsinError
-from tocsin.index.api import batches
+from tocsin.index.api import batches, table_plans
 from tocsin.index.api.conversion import to_event_text
 from tocsin.index.api.narrowing import ReadFields
 from tocsin.index.api.read_paths import paths_of_snapshot
@@ -35,7 +35,7 @@ KINDS = {
 
 def matcher_of(subscriptions, in_tail=False):
     matcher = Matcher()
-    if in_tail:  # changes to an index that exists are evaluated directly at first
+    if in_tail:  # changes to an index that exists are scanned at first
         matcher.add("first", "absent = 1")
         len(matcher)
     matcher.add_many(subscriptions)
@@ -113,3 +113,21 @@ def test_a_subscription_that_arrives_during_the_conversion_sees_its_columns(meth
     monkeypatch.setattr(batches, "_to_texts", convert_and_add)
     table = KINDS[kind](pa.table({"a": [1, 0], "b": [2, 3]}))
     assert ids(getattr(matcher, method)(table)) == [["old"], ["new"]]
+
+
+def test_tables_of_one_schema_share_a_plan_unless_other_fields_are_read():
+    first, second = (pa.table({"a": [number], "s": [{"x": number, "y": 0}]}) for number in (1, 2))
+    matcher = matcher_of({"x": "s.x = 2"})
+    assert ids(matcher.match_many(first)) == [[]]
+    plans = table_plans._plan_of.cache_info().misses
+    assert (ids(matcher.match_many(second)), table_plans._plan_of.cache_info().misses) == ([["x"]], plans)
+    matcher.add("y", "s.y = 0 and a = 1")
+    assert ids(matcher.match_many(first)) == [["y"]]
+
+
+def test_the_fields_of_a_null_struct_are_not_read():
+    texts = pa.array([b"\xff", b"ok", b"no"]).view(pa.string())
+    column = pa.StructArray.from_arrays([texts, pa.array([1, 2, 3])], ["t", "n"], mask=pa.array([True, False, False]))
+    matcher = matcher_of({"s": "s.t exists and s.t != 'no'"})
+    assert ids(matcher.match_many(pa.table({"s": column}))) == [[], ["s"], []]
+    assert ids(matcher.match_many(pa.table({"s": column[1:]}))) == [["s"], []]
