@@ -102,6 +102,7 @@ class _Writer:
         self._is_scanned = is_scanned
         self._room = room
         self._flattens = True
+        self._named: tuple[Attribute, str] = "", ""
 
     def write_filter(self, subscription: Subscription) -> int:
         expression = subscription.expression
@@ -194,7 +195,9 @@ class _Writer:
 
     def _use(self, attribute: Attribute, bits: int) -> int | None:
         """Record a use of an attribute and return its code, unless the scan does not have its values."""
-        name = attribute_name(attribute)
+        if attribute is not self._named[0]:  # the words of a predicate share theirs, and its name is slow to write
+            self._named = attribute, attribute_name(attribute)
+        name = self._named[1]
         if not self._is_scanned(name):
             return None
         self.uses[name] = self.uses.get(name, 0) | bits
