@@ -21,7 +21,7 @@ BUILD_SECONDS = 0.02
 DERIVED_SECONDS = 0.004
 """The same for the segment of `tocsin.index.updates.tail.derived`."""
 
-SECONDS_PER_ROW = 10e-6
+SECONDS_PER_ROW = 30e-6
 """The same for each subscription of a segment without an index, which is made and read anew after a change."""
 
 MAX_CHANGES = 500

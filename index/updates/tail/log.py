@@ -17,6 +17,7 @@ from tocsin.index.updates.tail.derived import DerivedValues, cover, is_plain, is
 from tocsin.index.updates.tail.requirements import NEVER, compile_requirement, name_code
 from tocsin.index.updates.tail.scan import NAME_SLOTS, Requirements
 from tocsin.index.updates.tail.scanner import Scanner
+from tocsin.schemas.codecs.wire_subscription import run_end_subscription
 from tocsin.schemas.records import Event, Subscription
 from tocsin.schemas.semantics.reference.oracle import match_subscription
 
@@ -28,7 +29,7 @@ _NO_CODES = np.zeros(0, np.int64)
 
 
 class Entry:
-    """A subscription in the tail. Most are indexed before either of the other attributes is needed."""
+    """A subscription in the tail. Most are indexed before any of the other attributes is needed."""
 
     def __init__(self, subscription: Subscription) -> None:
         self.subscription = subscription
@@ -42,6 +43,12 @@ class Entry:
     def cost(self) -> Cost:
         """The oracle's time for it."""
         return Cost.of(self.subscription, len(self.body))
+
+    @cached_property
+    def end_cost(self) -> Cost | None:
+        """The oracle's time for the filter that ends its runs, if its policy has one."""
+        end = run_end_subscription(self.subscription)
+        return None if end is None else Cost.of(end, len(encode_body(end)))
 
 
 class TailVersion(NamedTuple):
@@ -96,8 +103,15 @@ class ChangeLog:
             max_seconds=float(costs.BUILD_SECONDS),
         )
 
+    @property
+    def room(self) -> int:
+        """The number of changes that can be appended. It is 0 once the tail has cost as much time as a build."""
+        if self.entries and self._arrays.seconds.item() >= self._arrays.max_seconds:
+            return 0
+        return costs.MAX_CHANGES - len(self.entries)
+
     def append(self, id_: str, subscription: Subscription | None) -> None:
-        """Add or replace a subscription, or with None remove it. There is room for `costs.MAX_CHANGES`."""
+        """Add or replace a subscription, or with None remove it. There must be `room`."""
         arrays = self._arrays
         change = len(self.entries)
         start = arrays.start.item(change)
@@ -128,6 +142,11 @@ class ChangeLog:
         """Count some time against the cost of a build."""
         self._arrays.seconds[0] += seconds
 
+    def expect(self, seconds: float) -> None:
+        """Raise `TooCostly` if the tail would have cost as much as a build after this much more time."""
+        if self._arrays.seconds.item() + seconds >= self._arrays.max_seconds:
+            raise TooCostly
+
     def decide(
         self, candidates: Iterable[Sequence[int]], events: Sequence[Event], is_wanted: Callable[[Subscription], bool]
     ) -> Iterator[tuple[int, list[tuple[Subscription, int]]]]:
@@ -142,19 +161,15 @@ class ChangeLog:
         for row, change in candidates:
             if (entry := self.entries[change]) and is_wanted(entry.subscription):
                 by_row.setdefault(row, []).append(entry)
-        self._expect(sum([entry.cost.per_event for entries in by_row.values() for entry in entries]))
+        self.expect(sum([entry.cost.per_event for entries in by_row.values() for entry in entries]))
         for row, entries in by_row.items():
             started = thread_time()
             event = events[row]
             size = EventSize.of(event)
-            self._expect(sum([entry.cost.seconds(size) for entry in entries]))
+            self.expect(sum([entry.cost.seconds(size) for entry in entries]))
             scored = ((entry.subscription, match_subscription(entry.subscription, event)) for entry in entries)
             yield row, [(subscription, points) for subscription, points in scored if points is not None]
             self.charge(thread_time() - started)
-
-    def _expect(self, seconds: float) -> None:
-        if self._arrays.seconds.item() + seconds >= self._arrays.max_seconds:
-            raise TooCostly
 
     def _plan_reads(self) -> tuple[Scanner, Projection]:
         projection = Projection(frozenset(filter(is_plain, self._names)))

@@ -43,7 +43,7 @@ class Scanner:
         Raises
         ------
         TooCostly
-            The tail has cost as much as a build, or a text is so long that only Python could translate it.
+            The tail has cost as much as a build, or the texts are too long for a quick translation.
         """
         program, space, state, translator = self._bound.get(searcher) or self._bind(searcher)
         state[CHANGES] = changes
@@ -54,6 +54,8 @@ class Scanner:
             if translator is None or pause != _TRANSLATION_IS_FULL:
                 raise TooCostly
             translator.grow_translation(searcher)
+            if not translator.scratch.translation.is_small:
+                raise TooCostly
         return []
 
     def _bind(self, searcher: Searcher) -> _Steps:

@@ -33,24 +33,35 @@ def scanned_segment(engine: Engine, version: TailVersion, entries: Iterable[Entr
     subscriptions = [entry.subscription for entry in entries]
     rows = StoredSubscriptions.with_bodies(subscriptions, ByteRows.of([entry.body for entry in entries]))
     version.log.charge(len(entries) * costs.SECONDS_PER_ROW)
-    return _without_index(engine, rows, _ScannedMatcher(subscriptions, version))
+    return _without_index(engine, rows, _ScannedMatcher(entries, version))
 
 
 class _ScannedMatcher(DirectMatcher):
     """Evaluates only the candidates, and may raise `costs.TooCostly`. A block must have the version's projection."""
 
-    def __init__(self, subscriptions: Sequence[Subscription], version: TailVersion) -> None:
-        super().__init__(subscriptions)
+    def __init__(self, entries: Sequence[Entry], version: TailVersion) -> None:
+        super().__init__([entry.subscription for entry in entries])
         self._version = version
-        self._ordinals = {subscription.id: ordinal for ordinal, subscription in enumerate(subscriptions)}
+        self._ordinals = {entry.subscription.id: ordinal for ordinal, entry in enumerate(entries)}
+        self._end_costs = [entry.end_cost for entry in entries if entry.end_cost is not None]
 
     def _score(self, block: EventBlock, _dead: UInt32s | None) -> ScoredRows:
         """The segment is replaced when one of its subscriptions changes, so it has no deletions."""
+        if self._end_costs:
+            self._charge_ends(block)
         with Searcher.acquire() as searcher:
             searcher.load(block, None)
             candidates = self._version.scanner.scan(searcher, self._version.changes)
         for row, matches in self._version.log.decide(candidates, block.events, lambda one: one.id in self._ordinals):
             yield row, [(self._ordinals[subscription.id], points) for subscription, points in matches]
+
+    def _charge_ends(self, block: EventBlock) -> None:
+        """The filters that end runs are not scanned. The oracle is about to evaluate each of them for every event."""
+        log = self._version.log
+        log.expect(block.size * sum(cost.per_event for cost in self._end_costs))
+        sizes = map(costs.EventSize.of, block.events)
+        log.expect(seconds := sum(cost.seconds(size) for size in sizes for cost in self._end_costs))
+        log.charge(seconds)
 
 
 def _without_index(engine: Engine, rows: StoredSubscriptions, matcher: SegmentMatcher) -> LiveSegment:

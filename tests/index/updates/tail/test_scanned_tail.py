@@ -272,3 +272,27 @@ def test_a_policy_in_the_tail_keeps_its_state_when_it_is_indexed_and_copied(matc
     for one in (pickle.loads(pickle.dumps(matcher)), matcher):
         assert ids(one.notify([event], times)[0]) == ["plain"]
         assert ids(one.notify([event | {"host": "y"}], times)[0]) == ["plain", "new"]
+
+
+def test_the_filters_that_end_runs_count_as_the_cost_of_a_tail(matcher, builds):
+    matcher.add("new", "b = 1", alert={"on_change": True, "until": "b = 2"})
+    assert (matcher.notify([{"b": 3}]), builds) == ([[]], [])
+    assert not any(any(matcher.notify([{"b": 3}] * 50)) for _ in range(30))
+    assert builds == [1]
+
+
+def test_changes_of_policies_without_events_index_the_tail(matcher, builds):
+    for number in range(50):
+        matcher.add(f"new{number}", "b = 1", alert={"cooldown": "1h"})
+        assert matcher.advance() == []
+    assert len(builds) == 1
+
+
+def test_calls_without_changes_leave_the_view_to_other_threads(matcher):
+    for change in (lambda: None, lambda: matcher.add("new", "b = 1")):
+        change()
+        len(matcher)
+        latest = matcher._current()
+        matcher.notify([{"a": 1}])
+        assert len(matcher) > 0
+        assert matcher._current() is latest
