@@ -24,6 +24,7 @@ DIGESTS = {
     4: "2bbd7182b0ff6e15",
     5: "2bbd7182b0ff6e15",
     6: "2bbd7182b0ff6e15",
+    7: "2bbd7182b0ff6e15",
 }
 """The digest of the examples' form under each version. Add a line for a new version; edit one only to add examples."""
 
