@@ -72,7 +72,7 @@ def listed(item, count=VALUES):
     return ", ".join(map(item.format, range(count)))
 
 
-def template(form):
+def template(form: str) -> Callable[[int], str]:
     return lambda n: form.format(n=n, m=n + 2, half=n // 2, high=n // 256, low=n % 256)
 
 
