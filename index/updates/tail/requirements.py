@@ -37,14 +37,17 @@ from tocsin.schemas.expression import (
     In,
     Leaf,
     Matches,
+    Near,
     Not,
     Or,
     Range,
 )
+from tocsin.schemas.functions.proximity import sides_of
 from tocsin.schemas.functions.texts import prefix_bounds
 from tocsin.schemas.records import Event, Subscription
 from tocsin.schemas.semantics.logic.attribute_names import attribute_name
 from tocsin.schemas.semantics.logic.flat_elements import flatten_elements
+from tocsin.schemas.semantics.logic.keyword_reduction import sides_occur
 from tocsin.schemas.semantics.logic.reduction import reduce_leaf
 from tocsin.schemas.semantics.reference.oracle_leaves import threshold_shares
 
@@ -142,6 +145,8 @@ class _Writer:
                 return self._write_substring(attribute, text_bytes(text), if_true, if_false)
             case Matches():
                 return self.write(_implied_substrings(leaf), if_true, if_false, depth)
+            case Near():
+                return self.write(sides_occur(leaf, sides_of(leaf)), if_true, if_false, depth)
             case AtLeast(count, args) if count > 0:
                 return self._write_tally(args, [1] * len(args), count, if_true, if_false, depth)
             case Element() if self._flattens:

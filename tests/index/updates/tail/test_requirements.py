@@ -37,6 +37,7 @@ CASES = {
     "elements": ("any o where (any p where (x = 1))", {"o": [{}, {"p": [{"x": 1}]}]}, {"x": 1, "o": {"x": 1}}),
     "words": ("t has all ('Red', 'fox')", {"t": "A fox, red"}, {"t": "a red dog"}),
     "a phrase": ("t has 'red fox'", {"t": "A red, fox"}, {"t": "a fox, red"}),
+    "a distance of words": ("t has 'red' within 2 words of 'fox'", {"t": "A fox, red"}, {"t": "a red dog"}),
     "stems": ("stem(t, 'english') has 'foxes'", {"t": "a fox"}, {"t": "a dog"}),
     "a scope": ({"filter": "not a = 1", "scope": "s = 1"}, {"s": 1}, {"s": 2}),
     "relaxed": ({"filter": "a = 1 and b = 1", "mode": "relaxed"}, {"b": 1}, {"a": 2, "b": 2}),
