@@ -5,10 +5,10 @@ from unittest.mock import patch
 
 import numpy as np
 
-from tocsin.index.engines.block.engine import BlockEngine
 from tocsin.index.events.event_block import EventBlock
 from tocsin.index.search.searcher import Searcher
 from tocsin.index.updates.tail import costs
+from tocsin.index.updates.tail.attributes import ScannedAttributes
 from tocsin.index.updates.tail.log import ChangeLog
 
 _EVENTS_AT_ONCE = 4
@@ -18,9 +18,8 @@ _EVENTS_AT_ONCE = 4
 def tail_candidates(subscriptions, events):
     """Return a bool [subscriptions, events]. There may be as many subscriptions as a tail takes."""
     with patch.object(costs, "BUILD_SECONDS", math.inf):
-        log = ChangeLog(BlockEngine(), None)
-        for number, subscription in enumerate(subscriptions):
-            log.append(str(number), subscription)
+        log = ChangeLog(ScannedAttributes(derives=True))
+        log.extend({str(number): subscription for number, subscription in enumerate(subscriptions)}, lambda _: True)
         version = log.version(frozenset())
     is_candidate = np.zeros((len(subscriptions), len(events)), np.bool_)
     for first in range(0, len(events), _EVENTS_AT_ONCE):

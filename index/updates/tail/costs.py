@@ -18,11 +18,8 @@ from tocsin.schemas.semantics.logic.scopes import scoped_expression
 BUILD_SECONDS = 0.02
 """The assumed CPU time of a small build, with its share of later merges."""
 
-DERIVED_SECONDS = 0.004
-"""The same for the segment of `tocsin.index.updates.tail.derived`."""
-
 SECONDS_PER_ROW = 30e-6
-"""The same for each subscription of a segment without an index, which is made and read anew after a change."""
+"""The assumed time for each subscription of a segment without an index, which is made and read anew after a change."""
 
 MAX_CHANGES = 500
 """A longer tail is indexed. The call that builds it waits for a time in proportion."""

@@ -1,19 +1,17 @@
 """The changes of a tail in the order in which they took effect. A version of the tail is a prefix of that log."""
 
-from collections.abc import Callable, Iterable, Iterator, Sequence, Set
-from functools import cached_property
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence, Set
+from functools import cached_property, partial
 from time import thread_time
 from typing import NamedTuple
 
 import numpy as np
 
-from tocsin.index.contract.engine import Engine
-from tocsin.index.engines.block.engine import BlockEngine
 from tocsin.index.events.projection import Projection
 from tocsin.index.segments.stored_subscriptions import encode_body
 from tocsin.index.updates.tail import costs
+from tocsin.index.updates.tail.attributes import ScannedAttributes
 from tocsin.index.updates.tail.costs import Cost, EventSize, TooCostly
-from tocsin.index.updates.tail.derived import DerivedValues, cover, is_plain, is_translated
 from tocsin.index.updates.tail.requirements import NEVER, compile_requirement, name_code
 from tocsin.index.updates.tail.scan import NAME_SLOTS, Requirements
 from tocsin.index.updates.tail.scanner import Scanner
@@ -25,7 +23,6 @@ _WORDS, _WORDS_OF_ONE = 1 << 17, 1 << 12
 """The room for all requirements, and for one. Where it runs out, more events are candidates."""
 
 _NEVER_REPLACED = np.iinfo(np.int64).max
-_NO_CODES = np.zeros(0, np.int64)
 
 
 class Entry:
@@ -72,23 +69,21 @@ class TailVersion(NamedTuple):
 class ChangeLog:
     """Appends changes to arrays that never move, so that earlier versions stay valid. One thread appends at a time.
 
-    After an interrupted `append`, the earlier versions remain valid, but the log must not make another.
+    After a failed or interrupted `extend`, the earlier versions remain valid, but the log must not make another.
 
     Attributes
     ----------
     entries
         The subscription of each change, or None for a removal.
-    derived
-        The derived attributes of this tail, and perhaps of earlier ones.
+    attributes
+        Those that its scan reads.
     """
 
-    def __init__(self, engine: Engine, derived: DerivedValues | None) -> None:
+    def __init__(self, attributes: ScannedAttributes) -> None:
         self.entries: list[Entry | None] = []
-        self.derived = derived
-        self._is_scanned = is_translated if isinstance(engine, BlockEngine) else is_plain  # others lack the kernels
+        self.attributes = attributes
         self._latest: dict[str, int] = {}
-        self._names: set[str] = set()
-        self._reads: tuple[int, Scanner, Projection] | None = None  # for the first so many names
+        self._scanner: Scanner | None = None
 
     @cached_property
     def _arrays(self) -> Requirements:
@@ -98,7 +93,7 @@ class ChangeLog:
             start=np.zeros(costs.MAX_CHANGES + 1, np.int64),
             replaced_by=np.full(costs.MAX_CHANGES, _NEVER_REPLACED),
             uses=np.zeros(NAME_SLOTS, np.int64),
-            derived=_NO_CODES,
+            derived=np.zeros(0, np.int64),
             seconds=np.zeros(1),
             max_seconds=float(costs.BUILD_SECONDS),
         )
@@ -110,29 +105,21 @@ class ChangeLog:
             return 0
         return costs.MAX_CHANGES - len(self.entries)
 
-    def append(self, id_: str, subscription: Subscription | None) -> None:
-        """Add or replace a subscription, or with None remove it. There must be `room`."""
-        arrays = self._arrays
-        change = len(self.entries)
-        start = arrays.start.item(change)
-        room = min(_WORDS_OF_ONE, _WORDS - start)
-        words, uses = NEVER if subscription is None else compile_requirement(subscription, self._is_scanned, room)
-        for name, bits in uses.items():
-            arrays.uses[name_code(name) & NAME_SLOTS - 1] |= bits
-        self._names.update(uses)
-        arrays.words[start : start + len(words)] = words
-        arrays.start[change + 1] = start + len(words)
-        if id_ in self._latest:
-            arrays.replaced_by[self._latest[id_]] = change
-        self._latest[id_] = change
-        self.entries.append(None if subscription is None else Entry(subscription))
+    def extend(self, changes: Mapping[str, Subscription | None], is_decoded: Callable[[str], bool]) -> None:
+        """Append changes, for which there must be `room`. None removes an id.
+
+        ``is_decoded`` tells whether the blocks for the segments have a plain attribute.
+        """
+        is_scanned = partial(self.attributes.accept, is_decoded)
+        for id_, subscription in changes.items():
+            self._append(id_, subscription, is_scanned)
+        self.attributes.settle()
 
     def version(self, stale: Set[str]) -> TailVersion:
         """Return the latest version."""
-        if self._reads is None or self._reads[0] != len(self._names):
-            self._reads = len(self._names), *self._plan_reads()
-        _, scanner, projection = self._reads
-        return TailVersion(self, len(self.entries), scanner, projection, stale or frozenset())
+        if self._scanner is None or self._scanner.derived is not self.attributes.derived:
+            self._scanner = Scanner(self._arrays, self.attributes.derived)
+        return TailVersion(self, len(self.entries), self._scanner, self.attributes.projection, stale or frozenset())
 
     def live_entries(self) -> list[Entry]:
         """Return the subscriptions of the latest version."""
@@ -171,15 +158,17 @@ class ChangeLog:
             yield row, [(subscription, points) for subscription, points in scored if points is not None]
             self.charge(thread_time() - started)
 
-    def _plan_reads(self) -> tuple[Scanner, Projection]:
-        projection = Projection(frozenset(filter(is_plain, self._names)))
-        derived = None
-        if names := self._names - projection.names:
-            derived = cover(self.derived, names)
-            projection = Projection.union([projection, derived.matcher.projection])
-            self.charge(0 if derived is self.derived else costs.DERIVED_SECONDS)
-            self.derived = derived
-        if self._reads is not None and self._reads[1].derived is derived:
-            return self._reads[1], projection
-        codes = _NO_CODES if derived is None else derived.codes
-        return Scanner(self._arrays._replace(derived=codes), derived), projection
+    def _append(self, id_: str, subscription: Subscription | None, is_scanned: Callable[[str], bool]) -> None:
+        arrays = self._arrays
+        change = len(self.entries)
+        start = arrays.start.item(change)
+        room = min(_WORDS_OF_ONE, _WORDS - start)
+        words, uses = NEVER if subscription is None else compile_requirement(subscription, is_scanned, room)
+        for name, bits in uses.items():
+            arrays.uses[name_code(name) & NAME_SLOTS - 1] |= bits
+        arrays.words[start : start + len(words)] = words
+        arrays.start[change + 1] = start + len(words)
+        if id_ in self._latest:
+            arrays.replaced_by[self._latest[id_]] = change
+        self._latest[id_] = change
+        self.entries.append(None if subscription is None else Entry(subscription))

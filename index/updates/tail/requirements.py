@@ -174,7 +174,7 @@ class _Writer:
     def _write_range(self, leaf: Range, if_true: int, if_false: int) -> int:
         low = leaf.gt if leaf.ge is None else leaf.ge
         high = leaf.lt if leaf.le is None else leaf.le
-        if isinstance(low, str) and prefix_bounds(low)[1] == leaf.lt is not None:
+        if isinstance(low, str) and leaf.lt is not None and leaf.lt == prefix_bounds(low)[1]:
             return self._write_prefix(leaf.attribute, value_bytes(low), if_true, if_false)
         if isinstance(low, str) or isinstance(high, str):
             pairs = zip(value_bytes(low or ""), value_bytes(high or ""), strict=False)

@@ -190,7 +190,7 @@ def _note_value(tail: Requirements, name: Int, key: UInt8s, space: ScanSpace) ->
     state = name ^ CODE_MASK
     for at in range(len(key)):
         state = _advance(state, key[at])
-        if at < MAX_PREFIX and uses >> at + 1 & 1:
+        if at < MAX_PREFIX and uses & (2 << at):
             _add(state ^ CODE_MASK, space.bloom)
     _add(state, space.bloom)
     for start in range(KIND_BYTES, len(key) - GRAM_BYTES + 1 if uses & GRAMS else 0):
@@ -257,9 +257,9 @@ def _add(code: Int, bloom: UInt32s) -> None:
 @inlined
 def _locate(code: Int) -> tuple[Int, np.uint32]:
     """Return the word of a code in the Bloom filter, and its three bits there."""
-    mixed = code * _MULTIPLIER >> 32 ^ code
+    mixed = (code * _MULTIPLIER >> 32) ^ code
     bits = 1 << (mixed & 31) | 1 << (mixed >> 5 & 31) | 1 << (mixed >> 10 & 31)
-    return mixed >> 15 & (1 << _BLOOM_BITS) - 1, np.uint32(bits)
+    return (mixed >> 15) & ((1 << _BLOOM_BITS) - 1), np.uint32(bits)
 
 
 @inlined

@@ -10,11 +10,11 @@ from tocsin.index.engines.block.translation.kernels import FULL
 from tocsin.index.events.projection import Projection
 from tocsin.index.primitives.jit.addresses import Call, Pause, Program, native
 from tocsin.index.search.searcher import Searcher
+from tocsin.index.updates.tail.attributes import DerivedValues
 from tocsin.index.updates.tail.costs import TooCostly
-from tocsin.index.updates.tail.derived import DerivedValues
 from tocsin.index.updates.tail.scan import CANDIDATES, CHANGES, FOUND, Requirements, ScanSpace, scan_tail
 
-_TRANSLATION_IS_FULL = Pause(0, FULL)
+_TRANSLATE, _SCAN = range(2)
 
 
 class _Steps(NamedTuple):
@@ -24,17 +24,18 @@ class _Steps(NamedTuple):
     space: ScanSpace
     state: memoryview
     translator: BlockSearcher | None
+    first: int
 
 
 class Scanner:
-    """The steps ``translate | scan`` for a tail. Without derived attributes there is only the scan.
+    """The steps ``translate | scan`` for a tail. Without derived attributes, it begins with the scan.
 
     Threads may share it.
     """
 
     def __init__(self, requirements: Requirements, derived: DerivedValues | None) -> None:
         self.derived = derived
-        self._requirements = native(requirements)
+        self._requirements = native(requirements if derived is None else requirements._replace(derived=derived.codes))
         self._bound: WeakKeyDictionary[Searcher, _Steps] = WeakKeyDictionary()
 
     def scan(self, searcher: Searcher, changes: int) -> list[list[int]]:
@@ -45,13 +46,13 @@ class Scanner:
         TooCostly
             The tail has cost as much as a build, or the texts are too long for a quick translation.
         """
-        program, space, state, translator = self._bound.get(searcher) or self._bind(searcher)
+        program, space, state, translator, first = self._bound.get(searcher) or self._bind(searcher)
         state[CHANGES] = changes
-        while (pause := program.run()) is not None:
-            if pause == (translator is not None, CANDIDATES):
+        while (pause := program.run(first)) is not None:
+            if pause == Pause(_SCAN, CANDIDATES):
                 candidates: list[list[int]] = space.candidates[: state[FOUND]].tolist()
                 return candidates
-            if translator is None or pause != _TRANSLATION_IS_FULL:
+            if translator is None or pause != Pause(_TRANSLATE, FULL):
                 raise TooCostly
             translator.grow_translation(searcher)
             if not translator.scratch.translation.is_small:
@@ -60,12 +61,15 @@ class Scanner:
 
     def _bind(self, searcher: Searcher) -> _Steps:
         space = native(ScanSpace.allocate())
-        translator = None if self.derived is None else self.derived.matcher.open_searcher(searcher, None)
-        translated = _no_translation() if translator is None else translator.scratch.translated
-        calls = [Call(scan_tail, self._requirements, searcher.block, translated, space)]
-        if translator is not None:
-            calls.insert(0, translator.bind_translation(searcher, Projection()))  # it needs no paths and no prefixes
-        steps = self._bound[searcher] = _Steps(Program(calls), space, space.state.data, translator)
+        if self.derived is None:
+            scan = Call(scan_tail, self._requirements, searcher.block, _no_translation(), space)
+            steps = _Steps(Program([None, scan]), space, space.state.data, None, _SCAN)
+        else:
+            translator = self.derived.matcher.open_searcher(searcher, None)
+            translate = translator.bind_translation(searcher, Projection())  # it needs no paths and no prefixes
+            scan = Call(scan_tail, self._requirements, searcher.block, translator.scratch.translated, space)
+            steps = _Steps(Program([translate, scan]), space, space.state.data, translator, _TRANSLATE)
+        self._bound[searcher] = steps
         return steps
 
 

@@ -125,9 +125,17 @@ def test_tables_of_one_schema_share_a_plan_unless_other_fields_are_read():
     assert ids(matcher.match_many(first)) == [["y"]]
 
 
-def test_the_fields_of_a_null_struct_are_not_read():
+def test_the_fields_of_a_null_struct_have_no_effect():
     texts = pa.array([b"\xff", b"ok", b"no"]).view(pa.string())
     column = pa.StructArray.from_arrays([texts, pa.array([1, 2, 3])], ["t", "n"], mask=pa.array([True, False, False]))
     matcher = matcher_of({"s": "s.t exists and s.t != 'no'"})
     assert ids(matcher.match_many(pa.table({"s": column}))) == [[], ["s"], []]
     assert ids(matcher.match_many(pa.table({"s": column[1:]}))) == [["s"], []]
+
+
+def test_a_struct_with_nulls_may_have_a_union():
+    union = pa.UnionArray.from_sparse(pa.array([0, 1, 1], pa.int8()), [pa.array([1, 2, 3]), pa.array(["a", "b", "c"])])
+    column = pa.StructArray.from_arrays([pa.array([1, 1, 2]), union], ["x", "y"], mask=pa.array([False, True, False]))
+    table = pa.table({"c": column})
+    assert ids(matcher_of({"s": "c.x = 1"}).match_many(table)) == [["s"], [], []]
+    assert ids(matcher_of({"s": "c.y in ('b', 'c')"}).match_many(table)) == [[], [], ["s"]]

@@ -14,7 +14,7 @@ from tocsin import Matcher
 from tocsin.index.api.search import RankingOptions
 from tocsin.index.search import search
 from tocsin.index.updates.memory import memory_index, tail_changes
-from tocsin.index.updates.tail import costs, log
+from tocsin.index.updates.tail import attributes, costs, log
 
 pytestmark = pytest.mark.core
 
@@ -22,7 +22,7 @@ pytestmark = pytest.mark.core
 @pytest.fixture
 def matcher():
     matcher = Matcher()
-    matcher.add_many({f"s{n}": {"filter": "a = 1", "priority": n % 2} for n in range(6)})
+    matcher.add_many({f"s{n}": {"filter": "a = 1 and b != 9", "priority": n % 2} for n in range(6)})
     assert len(matcher) == 6
     return matcher
 
@@ -296,3 +296,42 @@ def test_calls_without_changes_leave_the_view_to_other_threads(matcher):
         matcher.notify([{"a": 1}])
         assert len(matcher) > 0
         assert matcher._current() is latest
+
+
+def test_many_changes_at_once_are_indexed(matcher, builds):
+    for count in (costs.MAX_PENDING, costs.MAX_PENDING + 1):
+        for number in range(count):
+            matcher.add(f"new{number}", "b = 1")
+        assert (len(matcher), builds) == (6 + count, [count] * (count > costs.MAX_PENDING))
+
+
+def test_an_attribute_that_no_segment_has_is_decoded_only_after_a_build(matcher, builds):
+    decoder = matcher._current()[1].decoder
+    for number in range(3):
+        matcher.add(f"new{number}", f"c{number} = 1")
+        assert [ids(matcher.match({f"c{number}": value})) for value in (1, 2)] == [[f"new{number}"], []]
+    assert (matcher._current()[1].decoder, builds) == (decoder, [])
+
+
+def test_a_tail_prepares_its_functions_once_and_remembers_those_of_recent_tails(matcher, monkeypatch):
+    def change(*fields):
+        for field in fields:
+            matcher.add("new", f"{field} has 'fox'")
+            assert [ids(matcher.match({field: text})) for text in ("A fox", "A dog")] == [["new"], []]
+        matcher._snapshot()
+
+    built, build = [], attributes.DerivedValues
+    monkeypatch.setattr(attributes, "DerivedValues", lambda names: built.append(len(names)) or build(names))
+    monkeypatch.setattr(attributes, "REMEMBERED_TAILS", 2)
+    monkeypatch.setattr(costs, "BUILD_SECONDS", math.inf)
+    change("t", "u", "v")
+    assert built == [1]
+    for _ in range(4):
+        change("t")
+    assert built == [1, 3, 1]
+
+
+def test_a_tail_whose_functions_cannot_be_prepared_is_indexed(matcher, builds, monkeypatch):
+    monkeypatch.setattr(attributes, "DerivedValues", Mock(side_effect=ZeroDivisionError))
+    matcher.add("new", "t has 'fox'")
+    assert (ids(matcher.match({"t": "a fox"})), builds) == (["new"], [1])
