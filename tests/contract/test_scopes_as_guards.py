@@ -194,3 +194,14 @@ def test_a_single_event_resumes_after_its_early_evaluators(scope):
         record = fields_of(n) | {"m": 1, "unread": "x"}
         for event in (record, json.dumps(record).encode()):
             assert [match.id for match in matcher.match(event)] == [str(n)]
+
+
+@pytest.mark.parametrize("text", ["* contains 'abc' and m % {n} = 1", "any a where (x within (1, {n}))"])
+def test_early_evaluators_resume_each_kind_of_block_as_it_was_begun(text):
+    """An event that the scanner declines makes a block with all fields and without nodes."""
+    matcher = Matcher()
+    matcher.add_many({str(n): {"scope": f"t version = '1.{n}'", "filter": text.format(n=n)} for n in range(2, 300)})
+    plain = {"t": "1.3", "note": "abc", "m": 1, "a": {"x": 1}}
+    declined = plain | {"a.x": 1}
+    for event, count in (*((plain, 1), (declined, 1)) * 2, (declined, 20), (plain, 100), (declined, 1), (plain, 1)):
+        assert [[match.id for match in own] for own in matcher.match_many([event] * count)] == [["3"]] * count

@@ -82,10 +82,13 @@ def _link(form: Form, links: dict[bytes, _Link], rows: int) -> Form:
     sizes = _FIRST_CONJUNCT - _CAN_FLATTEN + counts
     start = starts_of(sizes, len(sizes))
     added = np.empty(start[-1], np.int32)
-    added[start[:-1]] = ~(len(form.values) + flag)
-    added[start[:-1] + 1] = form.argument[form.node_start[path_test] + 1]
-    added[slice_indices(start[:-1] + 2, counts)] = form.conjunct[slice_indices(first_conjunct[condition_row], counts)]
-    added[start[:-1][counts > 0] + 2] = path_test[counts > 0]
+    origin = start[:-1] - _CAN_FLATTEN  # where each node's own arguments would begin
+    added[origin + _CAN_FLATTEN] = ~(len(form.values) + flag)
+    added[origin + _PATH] = form.argument[form.node_start[path_test] + 1]
+    condition = form.conjunct[slice_indices(first_conjunct[condition_row], counts)]
+    added[slice_indices(origin + _FIRST_CONJUNCT, counts)] = condition
+    # Nothing in a condition scores, so the compiler has kept `_ANY_PATH` first. The test of the path replaces it.
+    added[origin[counts > 0] + _FIRST_CONJUNCT] = path_test[counts > 0]
     lengths = np.diff(form.node_start)
     lengths[nodes] += sizes
     clauses = form.row_start[rows]

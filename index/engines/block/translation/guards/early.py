@@ -23,7 +23,7 @@ MIN_SPARED = 64
 MIN_PREDICATES = 8
 """An evaluator with fewer predicates cannot tell many tenants apart."""
 
-_PREDICATES_PER_MEMBER = 4
+_PREDICATES_PER_MEMBER = 8
 """An evaluator with more predicates for each member to spare gives the events more terms than that is worth."""
 
 FEW_ENTRIES, _MEMBERS_PER_ENTRY = 8, 64
