@@ -4,12 +4,14 @@ from contextlib import suppress
 from datetime import UTC, datetime
 
 import pytest
+from confluent_kafka import KafkaError
 from confluent_kafka.admin import AdminClient, NewTopic
 
 import tocsin
 from tests.support.waiting import wait_for
 from tocsin.stream.apps.client.reading import topic_watch
 from tocsin.stream.apps.client.reading.reader import TopicReader
+from tocsin.stream.apps.client.writing.sender import Sender
 from tocsin.stream.kafka import clients
 from tocsin.stream.kafka.partitioners import partition_of
 
@@ -88,6 +90,15 @@ def test_publishing_to_fewer_partitions_fails_at_most_once_and_can_be_repeated(j
         with suppress(tocsin.RetriableError):
             publish(id_)
     assert job.ends.of(job.topics.events)[0] >= len(IDS) - 1
+
+
+@pytest.mark.parametrize("code", [KafkaError._UNKNOWN_PARTITION, KafkaError._DESTROY])
+def test_both_reports_of_a_vanished_partition_invite_another_attempt(job, client, code):
+    """Which of them librdkafka gives depends on a race between its threads."""
+    sender = Sender(job.settings, job.topics.events, client.connection)
+    sender._delivered(KafkaError(code), None)
+    with pytest.raises(tocsin.RetriableError, match="partitions have changed"):
+        sender.serve(0)
 
 
 def test_an_event_is_replayed_although_its_partition_is_gone(job, client):

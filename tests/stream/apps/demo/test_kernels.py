@@ -1,6 +1,7 @@
 """The demo's job needs no kernel that the demo has not compiled before it starts the job."""
 
 import json
+import re
 import subprocess
 import sys
 import tempfile
@@ -64,6 +65,7 @@ def test_the_demo_has_every_kernel_of_the_engine_at_its_mask_width(kernels):
     other_widths = [form.format(words) for form in forms for words in DEFAULT_WIDTHS if words != DEMO_WORDS]
     demo, _, rest = kernels
     assert not [kernel for kernel in demo if any(width in kernel for width in other_widths)]
+    rest = [kernel for kernel in rest if not re.search(r" \(&(Requirements|ScanSpace)\(", kernel)]  # a Matcher's tail
     missing = {kernel.split()[0].rpartition(".")[2] for kernel in rest if not any(w in kernel for w in other_widths)}
     # For Avro and Protobuf, for one field searched in another, and for an event with thousands of strings.
     assert missing <= {"_scan_avro_records", "write_records", "_rewrite_records", "search_needles"}
