@@ -38,7 +38,7 @@
 ##   make figures        measure the published figures and write their tables (needs a JDK, Maven, Cargo and npm)
 ##
 ## Builds and generated files
-##   make setup          install, compile the kernels and archive Spark's classes, without running tests
+##   make setup          install, compile the kernels and train Java's AOT cache, without running tests
 ##   make wheel          build a Linux x86-64 wheel with compiled kernels in dist
 ##   make site           build the manual as a searchable site in build/site; a broken link fails
 ##   make docs           regenerate the references of the settings and the Python API
@@ -60,7 +60,7 @@ export PYTHON
 unexport PYTHONDONTWRITEBYTECODE
 
 # After an edit, a job would compile the kernels itself and use up the time that a test gives it to start.
-COMPILE = $(BIN)/tocsin compile
+COMPILE = $(BIN)/tocsin compile --kernels-only
 
 # Three processes keep two cores busy, because tests of a job or a broker often wait.
 WORKERS ?= 3
@@ -83,8 +83,9 @@ console: java $(VENV)/.has-demo
 	@$(BIN)/tocsin demo --serve $(ARGS)
 
 # For the targets that start Spark many times.
-setup: java $(VENV)/.has-archive
-	@$(COMPILE)
+# "make demo" and "make test" train no AOT cache, because that costs more than their few starts would save.
+setup: java $(VENV)/.has-kernels
+	@$(BIN)/tocsin compile
 
 test: java $(VENV)/.has-kernels
 	@$(COMPILE)
@@ -220,13 +221,6 @@ $(VENV)/.has-site: $(METADATA) | $(VENV)/.has-python
 $(VENV)/.has-kernels: $(VENV)/.has-dev
 	@$(COMPILE)
 	@touch $@ $(VENV)/.has-demo
-
-# A class-data sharing archive shortens every later start of Spark.
-# "make demo" and "make test" skip it, because it costs more than their few starts would save.
-$(VENV)/.has-archive: $(VENV)/.has-kernels | java
-	@echo "tocsin: archiving Spark's classes (first run only)" >&2
-	@$(BIN)/python -m tocsin.stream.spark.class_archive
-	@touch $@
 
 # Resolve the version ranges of pyproject.toml again, in a separate environment.
 lock:

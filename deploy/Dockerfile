@@ -32,11 +32,10 @@ RUN pip install --no-cache-dir --no-deps dist/*.whl
 ENV TOCSIN_CACHE_DIR=/opt/tocsin/cache
 RUN python -c "from tocsin.stream.base.jvm.jars import connector_jars; connector_jars()"
 
-# This compiles only if the wheel has no kernels, as on ARM. They go into the installation, where no volume hides them.
+# This trains Java's AOT cache, on a temporary broker and job. It compiles kernels only if the wheel has none, as on ARM.
+# Both go into the installation, where no volume hides them.
 WORKDIR /data
 RUN tocsin compile
-# The class archive shortens each start of Spark. Building it needs neither Kafka nor the network.
-RUN python -m tocsin.stream.spark.class_archive
 # Kernels for another processor are kept in the volume.
 ENV NUMBA_CACHE_DIR=/data/numba
 

@@ -62,7 +62,8 @@ def add_kernels(project: Path) -> bool:
     is_portable, cache, prebuilt = described.splitlines()
     if is_portable != "True":
         return False
-    subprocess.run([sys.executable, "-m", "tocsin", "compile", "block"], cwd=project, env=environment, check=True)
+    command = [sys.executable, "-m", "tocsin", "compile", "block", "--kernels-only"]
+    subprocess.run(command, cwd=project, env=environment, check=True)
     for file in Path(cache).rglob("*"):
         if file.suffix in KERNEL_FILES:
             copy = prebuilt / file.relative_to(cache)

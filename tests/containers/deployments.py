@@ -33,8 +33,8 @@ TOKEN = secrets.token_hex(16)
 BROKER, SERVER = "localhost:9094", "http://localhost:8470"
 PATIENCE = 300
 
-USES_ARCHIVE = "grep --quiet spark-classes.jsa /proc/[0-9]*/maps"
-"""The build succeeds without the class archive, and a JVM ignores one that does not fit."""
+USES_AOT_CACHE = "grep --quiet 'spark-.*[.]aot' /proc/[0-9]*/maps"
+"""The build succeeds without the AOT cache, and so does a start."""
 
 FILTERS = {"even": "n_is_even = true", "stemmed": "stem(text, 'english') has all ('renting')"}
 
@@ -113,7 +113,7 @@ def test_compose_delivers_each_notification_once_across_a_killed_job(engine, net
             traffic = Traffic(client)
             traffic.publish()
             traffic.check(SERVER)
-            assert job.exec_run(["sh", "-c", USES_ARCHIVE]).exit_code == 0
+            assert job.exec_run(["sh", "-c", USES_AOT_CACHE]).exit_code == 0
             traffic.publish()
             job.kill()
             job.wait()

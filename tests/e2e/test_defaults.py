@@ -2,8 +2,10 @@
 
 import json
 import os
+import select
 import shutil
 import signal
+import socket
 import subprocess
 import sys
 import sysconfig
@@ -17,9 +19,9 @@ from benchmarks.support import processes
 from tests.e2e.harness import PATIENCE, Topics
 from tests.support.installation import copy_checkout, install_wheel
 from tests.support.waiting import wait_for
-from tocsin.stream.base.jvm.archived_classes import COMMAND
+from tocsin.stream.base.jvm.aot_cache import COMMAND
 from tocsin.stream.base.jvm.file_system import file_system_jar
-from tocsin.stream.base.jvm.jars import connector_jars
+from tocsin.stream.base.jvm.jars import broker_jars, connector_jars
 
 PROJECT = "alerts v2, it's 100%41"  # pip's scripts cannot have a double quote in their path
 HOME = """alerts "user's" 100%41"""  # the cache cannot have a comma
@@ -53,7 +55,7 @@ class User:
                 (site / package.name).symlink_to(package)
         self.jars = root / HOME / ".cache" / "tocsin" / "jars"
         self.jars.mkdir(parents=True)
-        for jar in connector_jars():
+        for jar in (*connector_jars(), *broker_jars()):
             shutil.copy(jar, self.jars)
         (root / "alerts").write_text("the user's own file")
         (root / "alerts temporary").mkdir()
@@ -123,11 +125,23 @@ def test_a_continuous_job_notifies_and_writes_only_to_its_documented_places(user
     assert "WARN" in (user.project / "tocsin-data" / "spark.log").read_text(), "Log4j has found its configuration"
 
 
-def test_the_archiving_command_writes_only_an_archive_and_spark_uses_it(user, request):
+def test_a_training_ignores_the_users_settings_and_writes_only_a_cache_that_spark_uses(user, request, monkeypatch):
     shared = user.project / ".venv" / "share"
     request.addfinalizer(lambda: shutil.rmtree(shared, ignore_errors=True))
-    with user.writing_only_to(*DOCUMENTED, f"{PROJECT}/.venv/share/*"):
-        assert "tocsin:" not in user.run(*COMMAND.split()).stderr
-    assert sorted(file.name for file in shared.glob("*/*")) == ["spark-classes.attempt", "spark-classes.jsa"]
+    with (
+        socket.create_server(("127.0.0.1", 0)) as own_broker,
+        monkeypatch.context() as patch,
+        user.writing_only_to(*DOCUMENTED, f"{PROJECT}/.venv/share/*"),
+    ):
+        patch.setitem(user.environment, "TOCSIN_KAFKA_BOOTSTRAP_SERVERS", f"127.0.0.1:{own_broker.getsockname()[1]}")
+        patch.setitem(user.environment, "TOCSIN_JOB_INDEX_DIR", "the user's index")
+        patch.setitem(user.environment, "JAVA_TOOL_OPTIONS", "-Dpassword=the-users-secret")
+        printed = user.run(*COMMAND.split()).stderr
+        assert not select.select([own_broker], [], [], 0)[0]
+    assert "warning" not in printed
+    assert "s left" in printed
+    (cache,) = shared.glob("*/*.aot")
+    assert b"the-users-secret" not in cache.read_bytes()
+    assert user.run(*COMMAND.split()).stderr == ""
     if sys.platform == "linux":
-        assert f"{shared}/tocsin/spark-classes.jsa" in user.run("python", "-c", LAUNCH).stdout
+        assert str(cache) in user.run("python", "-c", LAUNCH).stdout

@@ -1,0 +1,1 @@
+"""Trains the AOT cache of Spark's JVM on a temporary job."""
