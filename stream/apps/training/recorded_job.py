@@ -4,6 +4,7 @@ import subprocess
 import sys
 from pathlib import Path
 
+from tocsin.schemas.errors import TocsinError
 from tocsin.stream.base.config.settings import load_settings
 from tocsin.stream.driver import job
 from tocsin.stream.spark.aot_launch import assembly_command
@@ -12,7 +13,10 @@ from tocsin.stream.spark.shims import connect_gateway
 
 def main(settings_file: Path, output: Path) -> None:
     """Run the job until SIGTERM. Afterwards, ``output`` exists only if it is a whole cache."""
-    job.run(load_settings(settings_file))
+    try:
+        job.run(load_settings(settings_file))
+    except TocsinError as error:
+        sys.exit(str(error))
     java = connect_gateway().proc
     java.stdin.close()  # makes the JVM write its recording and exit
     if code := java.wait():

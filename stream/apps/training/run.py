@@ -18,10 +18,9 @@ from tocsin.stream.base.config.settings import Settings
 from tocsin.stream.base.jvm.broker import Broker
 from tocsin.stream.base.jvm.file_system import file_system_jar
 from tocsin.stream.base.jvm.jars import broker_jars, connector_jars
-from tocsin.stream.base.jvm.spark_home import spark_home
 from tocsin.stream.driver.job_process import JobProcess
 from tocsin.stream.kafka.topics import ensure_topics
-from tocsin.stream.spark.aot_launch import RECORDING_VARIABLE, cache_for
+from tocsin.stream.spark.aot_launch import RECORDING_VARIABLE, cache_for, is_accepted
 from tocsin.stream.spark.environment import set_environment
 
 TITLE = "training Java's AOT cache"
@@ -46,7 +45,9 @@ KEPT_VARIABLES = (
 
 
 def train_if_needed(engine: Engine) -> None:
-    """Train the cache unless it is current, with progress on standard error. The engine's kernels must be compiled.
+    """Train the cache unless it is current or this Spark cannot have one. The engine's kernels must be compiled.
+
+    The progress is shown on standard error.
 
     Raises
     ------
@@ -55,19 +56,22 @@ def train_if_needed(engine: Engine) -> None:
     """
     cache = cache_for([*connector_jars(), *filter(None, [file_system_jar()])], {})
     if cache is None:
-        raise TocsinError(f"a Spark with a configuration folder cannot use one; remove {spark_home() / 'conf'}")
-    if cache.find(lambda _: None) is not None:
         return
+    with _without_settings():
+        if (file := cache.find(lambda _: None)) and is_accepted(cache, file):
+            return
     print(f"tocsin: {TITLE} on a temporary job, once", file=sys.stderr)
     broker_jars()  # a download may need the user's proxy
     with showing_progress(TITLE, is_logged=True) as show, cache.replacing() as output, _without_settings():
         clock = _Clock(show)
         with tempfile.TemporaryDirectory(prefix="tocsin-training-") as folder, Broker() as broker:
             _train(_settings(Path(folder), broker, engine), Path(folder), output, clock)
+        if not is_accepted(cache, output):
+            raise TocsinError("Java rejects the cache that it has just written; try another build of Java")
 
 
 def _train(settings: Settings, folder: Path, output: Path, clock: _Clock) -> None:
-    job = JobProcess(settings, folder, working_folder=folder)
+    job = JobProcess(settings, folder)  # in the same working directory, because a kept path can be relative
     job.command = [sys.executable, "-P", "-m", JOB_MODULE, str(job.settings_file), str(output)]
 
     def check() -> None:

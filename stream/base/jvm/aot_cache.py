@@ -38,6 +38,10 @@ class AotCache:
         self.spark_home = spark_home
         self.jars = jars
 
+    def class_path(self) -> list[Path]:
+        """Return all jars. Java needs one order, and would expand a wildcard in that of the host's file system."""
+        return [*sorted(self.spark_home.glob("jars/*.jar")), *self.jars]
+
     def files(self) -> list[Path]:
         """Return the files that were trained with the present Java and jars, without reading them."""
         with suppress(OSError):
@@ -82,7 +86,7 @@ class AotCache:
 
     def _name(self, checksum: str) -> str:
         """Like the JVM, this tells files apart by their size and time. Early updates of Java 25 skip that for jars."""
-        files = [java_home() / "lib" / "modules", *sorted(self.spark_home.glob("jars/*.jar")), *self.jars]
+        files = [java_home() / "lib" / "modules", *self.class_path()]
         inputs = [(str(file), (status := file.stat()).st_size, int(status.st_mtime)) for file in files]
         digest = hashlib.sha256(ascii((OPTIONS, inputs)).encode()).hexdigest()
         return f"spark-{digest[:16]}-{checksum}.aot"

@@ -18,7 +18,7 @@ from tocsin.stream.base.jvm.aot_cache import OPTIONS, AotCache
 from tocsin.stream.base.jvm.java import java_executable
 from tocsin.stream.base.jvm.spark_home import spark_home
 from tocsin.stream.spark import session
-from tocsin.stream.spark.aot_launch import cache_for
+from tocsin.stream.spark.aot_launch import INCUBATOR, cache_for, is_accepted, java_command
 from tocsin.stream.spark.connector import SOURCE
 
 LAUNCH = """
@@ -102,6 +102,26 @@ def test_only_the_spark_and_the_connector_of_a_training_have_a_cache(tmp_path):
     assert cache_for([], {}) is None
     (tmp_path / "jars").symlink_to(spark_home() / "jars")
     assert cache_for([connector], {"SPARK_HOME": str(tmp_path)}) is None
+
+
+@pytest.mark.slow
+def test_the_trained_jars_are_in_one_order_on_any_host_and_precede_those_of_a_cluster(tmp_path, monkeypatch):
+    monkeypatch.setenv("HADOOP_CONF_DIR", str(tmp_path))
+    cache = AotCache(spark_home(), [Path("connector.jar")])
+    submit = ["spark-submit", "--conf", f"spark.driver.extraLibraryPath={tmp_path}", "pyspark-shell"]
+    words = java_command(cache, ["-Dadded"], submit)
+    assert words[0] == "env"
+    assert Path(words[words.index(OPTIONS[0]) - 1]).name == "java"
+    assert INCUBATOR not in words
+    jars = sorted((spark_home() / "jars").iterdir())
+    class_path = os.pathsep.join([*map(str, jars), "connector.jar", f"{tmp_path}/"])
+    assert words[words.index("-cp") + 1].endswith(class_path)
+
+
+@pytest.mark.slow
+def test_an_intact_file_that_java_rejects_does_not_count_as_trained(tmp_path):
+    (file := tmp_path / "spark.aot").write_bytes(b"another Java's")
+    assert not is_accepted(AotCache(spark_home(), []), file)
 
 
 @pytest.mark.slow
