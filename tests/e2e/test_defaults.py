@@ -133,8 +133,8 @@ def test_a_training_ignores_the_users_settings_and_writes_only_a_cache_that_spar
         monkeypatch.context() as patch,
         user.writing_only_to(*DOCUMENTED, f"{PROJECT}/.venv/share/*"),
     ):
-        patch.setitem(user.environment, "TOCSIN_KAFKA_BOOTSTRAP_SERVERS", f"127.0.0.1:{own_broker.getsockname()[1]}")
-        patch.setitem(user.environment, "TOCSIN_JOB_INDEX_DIR", "the user's index")
+        patch.setitem(user.environment, "TOCSIN_KAFKA__BOOTSTRAP_SERVERS", f"127.0.0.1:{own_broker.getsockname()[1]}")
+        patch.setitem(user.environment, "TOCSIN_JOB__INDEX_DIR", "the user's index")
         patch.setitem(user.environment, "JAVA_TOOL_OPTIONS", "-Dpassword=the-users-secret")
         printed = user.run(*COMMAND.split()).stderr
         assert not select.select([own_broker], [], [], 0)[0]

@@ -113,7 +113,7 @@ def test_the_trained_jars_are_in_one_order_on_any_host_and_precede_those_of_a_cl
     assert words[0] == "env"
     assert Path(words[words.index(OPTIONS[0]) - 1]).name == "java"
     assert INCUBATOR not in words
-    jars = sorted((spark_home() / "jars").iterdir())
+    jars = sorted(spark_home().glob("jars/*.jar"))
     class_path = os.pathsep.join([*map(str, jars), "connector.jar", f"{tmp_path}/"])
     assert words[words.index("-cp") + 1].endswith(class_path)
 
