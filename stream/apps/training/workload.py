@@ -12,7 +12,7 @@ SUBSCRIPTIONS = 20_000
 """Too many for the driver to index them itself."""
 
 BACKLOG = 100_000
-"""Enough events for generated code and for micro-batches of the largest size."""
+"""Enough events for large micro-batches, which run as generated code."""
 
 TICK_SECONDS = 0.01
 EVENTS_PER_TICK = 10

@@ -85,7 +85,7 @@ class AotCache:
             ) from error
 
     def _name(self, checksum: str) -> str:
-        """Like the JVM, this tells files apart by their size and time. Early updates of Java 25 skip that for jars."""
+        """Like the JVM, this tells files apart by their size and time."""
         files = [java_home() / "lib" / "modules", *self.class_path()]
         inputs = [(str(file), (status := file.stat()).st_size, int(status.st_mtime)) for file in files]
         digest = hashlib.sha256(ascii((OPTIONS, inputs)).encode()).hexdigest()
