@@ -92,7 +92,7 @@ def test_a_job_with_avro_events_is_probed_too(task):
 
 def test_the_event_statistics_see_no_probe(task, monkeypatch):
     seen = []
-    monkeypatch.setattr(StatisticsObserver, "see", lambda self, block: seen.append(block.size))
+    monkeypatch.setattr(StatisticsObserver, "see", lambda self, block, _: seen.append(block.size))
     run(task)
     assert seen == [1] * 2 * task.shards
 

@@ -7,6 +7,7 @@ import numpy as np
 import pytest
 
 from tests.contract.support import numbered, opened
+from tests.support.index.event_statistics import READING_ALL, digest
 from tocsin.index.api.event_decoder import EventDecoder
 from tocsin.index.engines.block.engine import BlockEngine
 from tocsin.index.events.observed import collector
@@ -26,12 +27,13 @@ def matched_block(filters, events):
 def sample(block, times=1):
     own = StatisticsCollector()
     for _ in range((times - 1) * BLOCK_STEP + 1):
-        own.see(block)
+        own.see(block, READING_ALL)
     return own.take()
 
 
 def derived(statistics):
-    return [counts for key, counts in statistics.attributes.items() if key.startswith(b"\0")]
+    plain = set(map(digest, ["device", "readings", *(f"f{n}" for n in range(20))]))
+    return [counts for key, counts in statistics.attributes.items() if key not in plain]
 
 
 @pytest.mark.parametrize(("device", "functions"), [(-1, 0), (1, 5)])
@@ -70,4 +72,4 @@ def test_frequent_attributes_survive_a_flood_of_rare_ones(monkeypatch):
     monkeypatch.setattr(collector, "MAX_BUFFERED_ATTRIBUTES", 10)
     found = sample(matched_block(["z = 1"], [{"z": 1, f"f{n}": 1} for n in range(20)]))
     assert len(found.attributes) <= 10
-    assert found.attributes[b"z"].events == 20
+    assert found.attributes[digest("z")].events == 20
