@@ -138,6 +138,11 @@ class PolicyTable:
             self._tables.counters[at.LIMIT_BYTES] = memory_bytes
             self._compact()
 
+    def purge_removed(self) -> None:
+        """Drop the entries of removed subscriptions now, so that a stored copy has none of their keys."""
+        if self._removed:
+            self._keep_only(self._find_needed())
+
     def _revise(self, slot: int, old: Definition, new: Definition) -> Sequence[int] | Int64s:
         """Apply an edit to a slot's entries, and return those that it can have changed."""
         if not self._tables.rules[slot, at.KEYS] or not affects_entries(old, new):
@@ -243,6 +248,9 @@ class PolicyTable:
             slots, lost = np.unique(self._tables.entries[evicted, at.SLOT], return_counts=True)
             self._evicted += len(evicted)
             self.last_evicted = [cast(Definition, self._definitions[n]).id for n in slots[np.argsort(-lost)]]
+        self._keep_only(kept)
+
+    def _keep_only(self, kept: Int64s) -> None:
         self._tables = compact(self._tables, kept)
         self._set_timers(np.arange(self.keys))
         self._tables.rules[self._removed, : at.FIRST_ENTRY] = 0
