@@ -37,7 +37,10 @@ function describeAlert({ status, key, reference, total, incident, reason }, rema
 function renderExplanation({ explanation, attributes, warnings = [] }, notified = explanation.score, alert = null) {
   const { subscription, matches, score, priority, in_time, validity_hint, in_scope, scope, paused, place, nodes } = explanation;
   const verdict = matches ? element("span.pill.good", `score ${formatNumber(score, 3)}`) : element("span.pill.bad", "no match");
-  const hasChanged = !paused && (alert?.status === "resolved" ? (score ?? 0) : score) !== notified;
+  const hasOtherScore = !paused && (alert?.status === "resolved" ? (score ?? 0) : score) !== notified;
+  const change = explanation.changed_after_event
+    ? `was changed after the event, at ${explanation.changed_at}`
+    : hasOtherScore && "has changed since";
   return [
     element(
       "p.row",
@@ -48,7 +51,7 @@ function renderExplanation({ explanation, attributes, warnings = [] }, notified 
     ),
     alert && describeAlert(alert, `This explains ${CITED[alert.status]}.`),
     paused && element("p.notice.warn", "The subscription is paused, so it matches nothing."),
-    hasChanged && element("p.notice.warn", "The subscription has changed since. This explains its current version."),
+    change && element("p.notice.warn", `The subscription ${change}. This explains its current version.`),
     place?.reason && element("p.notice.warn", `Outranked in the current index: ${place.reason}.`),
     in_time === false && element("p.notice.warn", "The event's time is outside the subscription's validity period."),
     validity_hint && element("p.notice.warn", validity_hint),

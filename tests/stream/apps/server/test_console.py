@@ -3,6 +3,7 @@
 import json
 import re
 from contextlib import closing
+from datetime import UTC, datetime
 
 import pytest
 from playwright.sync_api import expect
@@ -264,3 +265,14 @@ def test_the_console_offers_no_write_in_a_format_that_the_job_cannot_read(browse
         for button in ("#publish", "#save"):
             expect(page.locator(button)).to_be_disabled()
             expect(page.locator(button)).not_to_have_css("opacity", "1")
+
+
+def test_an_explanation_says_that_the_subscription_was_changed_after_the_event(console):
+    sent = console.client.publish({"a": 1}, timestamp=datetime(2026, 1, 1, tzinfo=UTC))
+    console.put("newer", "a = 1")
+    console.watch("newer")
+    event = {"topic": sent.topic, "partition": sent.partition, "offset": sent.offset, "key": "old-key", "time": None}
+    value = json.dumps({"subscription": "newer", "score": 1.0, "rank": 1, "event": event, "labels": {}})
+    CommandLine(console.job.bootstrap).produce(console.job.topics.notifications, [{"value": value}])
+    console.page.get_by_role("row").filter(has_text="old-key").click()
+    expect(console.page.get_by_text("The subscription was changed after the event, at 20")).to_be_visible()
