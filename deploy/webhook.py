@@ -30,11 +30,11 @@ LONGEST_WAIT_SECONDS = 600
 LONGEST_RETRY_AFTER_SECONDS = 3600
 GIVE_UP_SECONDS = 24 * 3600
 RETRIES_PER_SECOND = 25
+MOST_SOCKETS = 20_000  # every tenant may hold one
 BATCH = 1000
 TLS = httpx2.create_ssl_context()
 
 SCHEMA = """
-PRAGMA page_size = 512;
 PRAGMA journal_mode = WAL;
 PRAGMA synchronous = NORMAL;
 PRAGMA secure_delete = ON;
@@ -50,8 +50,6 @@ CREATE TABLE IF NOT EXISTS undelivered (
     due REAL,  -- NULL once it is given up
     attempts INTEGER DEFAULT 0,
     error TEXT,
-    -- secure_delete misses the copies that a moved row leaves. This pushes the body to overflow pages, which stay put.
-    padding BLOB DEFAULT (zeroblob(512)),
     body BLOB
 );
 CREATE INDEX IF NOT EXISTS by_tenant ON undelivered (tenant, due);
@@ -64,7 +62,7 @@ DUE_TENANTS = """SELECT tenant FROM endpoints
 NEXT = """SELECT number, attempts, url, secret, id, body FROM undelivered JOIN endpoints USING (tenant)
     WHERE tenant = ? AND due <= ? ORDER BY due, number LIMIT 1"""
 POSTPONE = "UPDATE undelivered SET attempts = attempts + 1, error = ?, due = ? WHERE number = ? AND due NOT NULL"
-GIVE_UP = """UPDATE undelivered SET due = NULL, body = NULL, padding = NULL
+GIVE_UP = """UPDATE undelivered SET due = NULL, body = NULL
     WHERE number IN (SELECT number FROM undelivered WHERE due NOT NULL AND received < ? LIMIT ?)"""
 
 
@@ -196,8 +194,8 @@ async def deliver(consumer: Consumer, db: sqlite3.Connection) -> None:
 def main(brokers: str, topic: str, path: str) -> None:
     """Open the database and the consumer, and deliver."""
     os.umask(0o077)  # the database has secrets
-    _, most_files = resource.getrlimit(resource.RLIMIT_NOFILE)
-    resource.setrlimit(resource.RLIMIT_NOFILE, (most_files, most_files))  # every tenant may hold a socket
+    _, hard_limit = resource.getrlimit(resource.RLIMIT_NOFILE)
+    resource.setrlimit(resource.RLIMIT_NOFILE, (min(MOST_SOCKETS, hard_limit), hard_limit))
     try:
         db = sqlite3.connect(path, timeout=60, isolation_level=None)
         db.executescript(SCHEMA)

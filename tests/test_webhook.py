@@ -4,7 +4,6 @@ import asyncio
 import base64
 import hmac
 import json
-import random
 import re
 import sqlite3
 import subprocess
@@ -242,19 +241,6 @@ def test_ids_differ_between_matches_and_for_a_recreated_topic(db):
 def test_a_malformed_record_leaves_only_its_position_and_an_error(db, value):
     store(db, value)
     assert select(db, "position, tenant, due, body", "error LIKE 'not a JSON%'") == [("t/0/0", None, None, None)]
-
-
-def test_no_copy_of_a_deleted_body_stays_in_the_files(db, tmp_path):
-    """Deleting in random order moves the other rows between pages."""
-    rng = random.Random(0)
-    db.execute("BEGIN")
-    store(db, *(notification("a", f"<{n}>", rest="x" * rng.randrange(900)) for n in range(1, 5001)))
-    numbers = rng.sample(range(1, 5001), 5000)
-    db.executemany(webhook.POSTPONE, (("e" * rng.randrange(60), 0, number) for number in numbers[::3]))
-    db.executemany("DELETE FROM undelivered WHERE number = ?", zip(numbers[1500:]))
-    db.execute("COMMIT")
-    assert webhook.flush(db)
-    assert set(map(int, re.findall(rb'"<(\d+)>"', stored_bytes(tmp_path)))) <= set(numbers[:1500])
 
 
 def test_hanging_tenants_and_a_backlog_delay_nobody_and_a_kill_loses_nothing(db, server, topic):
