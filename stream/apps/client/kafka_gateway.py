@@ -10,6 +10,7 @@ from confluent_kafka import Message
 
 from tocsin.index.api.conversion import from_subscription_record
 from tocsin.index.api.results import Incident, Subscription
+from tocsin.schemas.codecs.repeats import FindAccepted
 from tocsin.schemas.errors import TocsinError, ValidationError
 from tocsin.schemas.records import Notification
 from tocsin.schemas.values import to_utf8
@@ -97,6 +98,9 @@ class KafkaGateway(Gateway):
         if not self._catalog.has_state:
             check_job(self._connection)
         return None if found is None else from_subscription_record(found)
+
+    def accepted_lookup(self) -> FindAccepted:
+        return self._editing.accepted_lookup()
 
     def page(self, after: str, limit: int | None, labels: Mapping[str, str], prefix: str) -> list[Subscription]:
         found = self._catalog.page(to_utf8(after), limit, labels, prefix)

@@ -15,9 +15,11 @@ from tocsin.schemas import records
 from tocsin.schemas.codecs.json_codec import decode_subscription
 from tocsin.schemas.codecs.wire_subscription import SubscriptionFields
 from tocsin.schemas.errors import TocsinError, ValidationError
+from tocsin.schemas.limits import NO_LIMITS
 from tocsin.stream.apps.client.results import Receipt, UpdateReceipt
 from tocsin.stream.apps.client.scope_guard import guard_scope
-from tocsin.stream.apps.client.writing.encoding import check_subscription, require_json
+from tocsin.stream.apps.client.writing.admission import admit_subscription
+from tocsin.stream.apps.client.writing.encoding import require_json
 from tocsin.stream.apps.server.backend import Backend, BackendParameter
 from tocsin.stream.apps.server.policy_schema import AlertPolicy
 from tocsin.stream.apps.server.preconditions import PreconditionsParameter, tag_of
@@ -149,7 +151,7 @@ def put_subscription(
     """
     require_json(backend.settings.subscriptions.format)
     client, record, warnings = backend.client, _record_of(id, body), list[str]()
-    check_subscription(id, record, backend.settings, warnings.append)
+    admit_subscription(id, record, backend.settings.limits, client.editing.accepted_lookup(), warnings.append)
 
     def guard(accepted: records.Subscription | None = None) -> bytes:
         nonlocal record
@@ -223,7 +225,7 @@ def require_subscription(backend: Backend, id_: str) -> Subscription:
 
 def _written(backend: Backend, id_: str, record: bytes, receipt: Receipt) -> Response:
     """Return a receipt with the record's own tag. A lookup could already find someone else's change."""
-    return json_response(receipt, headers={"ETag": tag_of(decode_subscription(id_, record, backend.settings.limits))})
+    return json_response(receipt, headers={"ETag": tag_of(decode_subscription(id_, record, NO_LIMITS))})
 
 
 def _record_of(id_: str, body: bytes) -> bytes:

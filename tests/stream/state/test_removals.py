@@ -106,7 +106,7 @@ class Job:
         end = {p: min(last, begin[p] + limits[p]) for p, last in self.end().items()}
         task = msgspec.structs.replace(self.task, committed=self.committed, notes_tombstones=self.notes_tombstones)
         inputs = (pa.Table.from_pylist(self.topic[p][begin[p] : end[p]], SCHEMA).to_batches() for p in order)
-        version, _ = self.state.apply(task, [row for own in inputs for row in index_records(task, iter(own))], end)
+        version, *_ = self.state.apply(task, [row for own in inputs for row in index_records(task, iter(own))], end)
         self.committed = at_least(end, self.committed)
         if covers(end, self.initial_end):  # no event is matched before
             self.versions.append(version)

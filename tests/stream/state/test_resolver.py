@@ -40,7 +40,7 @@ def test_the_state_records_of_new_replayed_contested_and_oversized_entries(tmp_p
         written = []
         output = SimpleNamespace(state_record_bytes=200, commit_rows=lambda rows: written.extend(rows) or Counter())
         changelog = Changelog(output)
-        resolution = Resolver(store, changelog).resolve(results)
+        resolution = Resolver(store, changelog, lambda *_: None).resolve(results)
         changelog.flush()
         assert (resolution.excluded, resolution.removed, resolution.missing) == ({0: ["both"]}, ["gone"], {})
         return {key: value for _, key, value in written}
@@ -87,7 +87,7 @@ def resolve_in(store, results):
     output = SimpleNamespace(state_record_bytes=10**6, commit_rows=commit_rows)
     changelog = Changelog(output)
     with store.transaction():
-        resolution = Resolver(store, changelog).resolve(results)
+        resolution = Resolver(store, changelog, lambda *_: None).resolve(results)
     changelog.flush()
     return resolution, written
 

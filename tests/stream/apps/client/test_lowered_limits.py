@@ -1,0 +1,111 @@
+"""A job and its clients pause, resume, remove and repeat a subscription that they would no longer accept as new."""
+
+import json
+
+import pytest
+
+import tocsin
+from tests.support.stream.console import run_command
+from tocsin.schemas.codecs.json_codec import decode_subscription
+from tocsin.testing import MemoryClient
+
+COSTLY, CHANGED = "a = 1 or b = 2", "a = 1 or b = 3"
+LOWERED = {"limits.leaves": 1, "limits.key_bytes": 8}
+LONG_ID = "t/with a long id"
+
+
+@pytest.fixture
+def lowered(job):
+    """Return a client of the job, which has accepted two subscriptions before its limits were lowered."""
+    with tocsin.Client(settings=job.settings) as client:
+        client.subscribe_many({"t/old": COSTLY, LONG_ID: "a = 1"})
+    job.start()
+    job.catch_up()
+    job.fixed |= LOWERED
+    job.start()
+    with tocsin.Client(settings=job.settings) as client:
+        yield client
+
+
+def states(client):
+    return {one.id: one.paused for one in client.subscriptions()}
+
+
+def test_a_client_pauses_repeats_and_removes_but_changes_nothing(job, lowered, while_indexing):
+    for id_ in ("t/old", LONG_ID):
+        while_indexing(lowered.pause, id_, wait=True)
+    job.rebuild()
+    assert states(lowered) == {"t/old": True, LONG_ID: True}
+    while_indexing(lowered.resume, LONG_ID, wait=True)
+    while_indexing(lowered.subscribe, "t/old", COSTLY, wait=True)
+    assert while_indexing(lowered.subscribe_many, lowered.subscriptions(), wait=True) == 2
+    result = while_indexing(lowered.replace, [*lowered.subscriptions(), ("t/new", "c = 1")], prefix="t/", wait=True)
+    assert (result.added, result.unchanged) == (1, 2)
+    for write in (lowered.subscribe_many, lowered.replace):
+        for refused in ({"t/old": CHANGED}, {"t/copy": COSTLY}):
+            with pytest.raises(tocsin.ValidationError, match=r"limits\.leaves"):
+                write(refused)
+    while_indexing(lowered.unsubscribe, LONG_ID, wait=True)
+    assert (states(lowered), job.dead_letters()) == ({"t/new": False, "t/old": False}, [])
+
+
+def test_the_job_compares_a_record_with_the_write_before_it(job, lowered):
+    ids = {"kept": [COSTLY, CHANGED, COSTLY], "moved": [COSTLY], "back": ["c = 1", COSTLY]}
+    ids |= {"gone": [COSTLY, None], "revived": [None, COSTLY]}
+    job.start(**{"limits.leaves": 2})
+    for id_ in ids:
+        job.write(id_, COSTLY)
+    job.catch_up()
+    job.start()
+    for id_, texts in ids.items():
+        for text in texts:
+            job.write(id_, text, partition=int(id_ == "moved"))
+    job.catch_up()
+    for _ in range(2):
+        assert [job.filters().get(id_) for id_ in ids] == [COSTLY, COSTLY, "c = 1", None, None]
+        assert job.dead_letters() == [(id_, "expression.too_many_leaves") for id_ in ("back", "kept", "revived")]
+        job.rebuild(at_once=2)
+
+
+def test_a_micro_batch_that_is_run_again_rejects_no_repeat(job, lowered, monkeypatch):
+    lowered.pause("t/old")
+    with monkeypatch.context() as patch:
+        patch.setattr(type(job.prepared.writer), "publish", lambda *_: 1 / 0)
+        with pytest.raises(ZeroDivisionError):
+            job.catch_up()
+    job.start()
+    job.catch_up()
+    assert (states(lowered)["t/old"], job.dead_letters()) == (True, [])
+
+
+def test_the_commands_repeat_it(job, lowered, tmp_path):
+    names = ("kafka.bootstrap_servers", "job.name", "job.index_dir", "topics.subscriptions", "topics.dead_letters")
+    given = {name: getattr(getattr(job.settings, name.split(".")[0]), name.split(".")[1]) for name in names}
+    given |= LOWERED | {"limits.record_bytes": 50}
+    options = [part for name, value in given.items() for part in ("--set", f"{name}={value}")]
+    exported = run_command("index", "export", *options).stdout
+    rules = tmp_path / "rules.json"
+    rules.write_text(json.dumps({"rules": [{"id": "t/old", "filter": COSTLY}, {"id": LONG_ID, "filter": "a = 1"}]}))
+    for command in (
+        ("subscribe", "t/old", COSTLY),
+        ("index", "import", "-"),
+        ("index", "import", "-", "--replace"),
+        ("rules", "apply", str(rules), "--prefix", "t/", "--no-wait"),
+    ):
+        done = run_command(*command, *options, stdin=exported)
+        assert done.returncode == 0, done.stderr
+        job.catch_up()
+    assert run_command("subscribe", "t/old", CHANGED, *options).returncode == 1
+    assert (job.filters(), job.dead_letters()) == ({"t/old": COSTLY, LONG_ID: "a = 1"}, [])
+
+
+def test_a_memory_client_has_the_same_rule_also_for_a_check_that_is_no_limit():
+    old = {"filter": COSTLY, "topic": "no-longer-permitted"}
+    with MemoryClient(settings=LOWERED) as client:
+        client._gateway._job.put(decode_subscription("old", json.dumps(old).encode()))
+        client.pause("old")
+        assert client.replace({"old": old}).changed == 1
+        client.subscribe("old", old, paused=True, wait=True)
+        with pytest.raises(tocsin.ValidationError):
+            client.subscribe("old", old, priority=1)
+        assert (states(client), client.dead_letters()) == ({"old": True}, [])
