@@ -5,8 +5,12 @@ import json
 import pytest
 
 import tocsin
+from tests.support.schemas.avro_subscriptions import encode_subscription_avro
 from tests.support.stream.console import run_command
+from tests.support.stream.served import served
 from tocsin.schemas.codecs.json_codec import decode_subscription
+from tocsin.schemas.filters.parser import parse_filter
+from tocsin.schemas.records import Subscription
 from tocsin.testing import MemoryClient
 
 COSTLY, CHANGED = "a = 1 or b = 2", "a = 1 or b = 3"
@@ -97,6 +101,25 @@ def test_the_commands_repeat_it(job, lowered, tmp_path):
         job.catch_up()
     assert run_command("subscribe", "t/old", CHANGED, *options).returncode == 1
     assert (job.filters(), job.dead_letters()) == ({"t/old": COSTLY, LONG_ID: "a = 1"}, [])
+
+
+def test_the_server_pauses_and_repeats_it(job, lowered, while_indexing):
+    with served(job.settings) as api:
+        paused = while_indexing(api, "PATCH", "/api/subscriptions/t/old", {"paused": True})
+        found = api("GET", "/api/subscriptions/t/old").body
+        assert (found["paused"], found["etag"]) == (True, paused.headers["ETag"])
+        assert while_indexing(api, "PUT", "/api/subscriptions/t/old", found).status == 200
+        assert api("PUT", "/api/subscriptions/t/old", found | {"priority": 1}).error[1] == "expression.too_many_leaves"
+
+
+def test_an_avro_producer_pauses_it(job, lowered):
+    job.start(**{"subscriptions.format": "avro"})
+    for id_ in ("t/old", "t/copy"):
+        value = encode_subscription_avro(Subscription(id_, parse_filter(COSTLY), paused=True))
+        job.producer.produce(job.source, value, id_)
+    assert job.producer.flush(30) == 0
+    job.catch_up()
+    assert (states(lowered)["t/old"], job.dead_letters()) == (True, [("t/copy", "expression.too_many_leaves")])
 
 
 def test_a_memory_client_has_the_same_rule_also_for_a_check_that_is_no_limit():
