@@ -4,10 +4,10 @@ from tocsin.schemas.codecs.json_codec import decode_id, decode_subscription
 from tocsin.schemas.codecs.repeats import FindAccepted, read_repeat
 from tocsin.schemas.codecs.wire_subscription import Warn
 from tocsin.schemas.errors import ValidationError
-from tocsin.schemas.limits import LIMIT_CODES, Limits
+from tocsin.schemas.limits import LIMIT_CODES, NO_LIMITS, Limits
 from tocsin.schemas.records import Subscription
 from tocsin.schemas.semantics.lint.analysis import lint_subscription
-from tocsin.stream.apps.client.writing.encoding import subscription_key
+from tocsin.schemas.values import to_utf8
 
 
 def find_nothing(id_: str) -> None:
@@ -26,7 +26,8 @@ def admit_subscription(
 
     ``find_accepted`` may ask the brokers, so it is called neither for a valid record nor for a malformed one.
     """
-    key = subscription_key(id_)
+    key = to_utf8(id_)
+    decode_id(key, NO_LIMITS)
     try:
         decode_id(key, limits)
         return lint_subscription(id_, value, limits, warn, may_be_stored)

@@ -60,7 +60,6 @@ def test_settings_come_from_the_file_the_environment_and_the_arguments(tmp_path,
         (lambda client: client.unsubscribe("\ud800"), "key.utf8"),
         (lambda client: client.publish("[1]"), "event.not_object"),
         (lambda client: client.publish({"a": object()}), "event.json"),
-        (lambda client: client.replace({"s": {"filter": "a = 1", "topic": "other"}}), "topic.not_permitted"),
         (lambda client: client.replace({"good": "a = 1", "bad": "a ="}), "filter.syntax"),
     ],
 )

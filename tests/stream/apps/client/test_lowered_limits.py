@@ -49,6 +49,8 @@ def test_a_client_pauses_repeats_and_removes_but_changes_nothing(job, lowered, w
         for refused in ({"t/old": CHANGED}, {"t/copy": COSTLY}):
             with pytest.raises(tocsin.ValidationError, match=r"limits\.leaves"):
                 write(refused)
+    with pytest.raises(tocsin.ValidationError, match=r"topics\.outputs"):
+        lowered.replace({"t/new": {"filter": "c = 1", "topic": "other"}})
     while_indexing(lowered.unsubscribe, LONG_ID, wait=True)
     assert (states(lowered), job.dead_letters()) == ({"t/new": False, "t/old": False}, [])
 
@@ -100,6 +102,8 @@ def test_the_commands_repeat_it(job, lowered, tmp_path):
         assert done.returncode == 0, done.stderr
         job.catch_up()
     assert run_command("subscribe", "t/old", CHANGED, *options).returncode == 1
+    rules.write_text(json.dumps({"rules": [{"id": "t/new", "filter": "a = 1", "topic": "other"}]}))
+    assert "topics.outputs" in run_command("rules", "apply", str(rules), "--prefix", "t/", *options).stderr
     assert (job.filters(), job.dead_letters()) == ({"t/old": COSTLY, LONG_ID: "a = 1"}, [])
 
 

@@ -114,7 +114,6 @@ def test_applies_to_different_prefixes_both_succeed(job, while_indexing, tmp_pat
         ([{"id": "t/a", "filter": "a = 1"}], "t", 2, "longer prefixes"),
         ([{"id": "u/a", "filter": "a = 1"}], "t/", 1, "outside the prefix"),
         ([{"id": "t/a", "filter": "a = 1"}, {"id": "t/b"}], "t/", 1, "1 error, so nothing was changed"),
-        ([{"id": "t/a", "filter": "a = 1", "topic": "other"}], "t/", 1, "topics.outputs"),
         ([], "t/", 1, "add --allow-empty"),
     ],
 )
