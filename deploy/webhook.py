@@ -30,6 +30,7 @@ LONGEST_WAIT_SECONDS = 600
 LONGEST_RETRY_AFTER_SECONDS = 3600
 GIVE_UP_SECONDS = 24 * 3600
 RETRIES_PER_SECOND = 25
+REJECTED_BODY = (400, 413, 415, 422)  # these statuses say nothing about the other notifications
 MOST_SOCKETS = 20_000  # every tenant may hold one
 BATCH = 1000
 TLS = httpx2.create_ssl_context()
@@ -116,7 +117,7 @@ def back_off(earlier_failures: int) -> float:
 
 
 async def post(url: str, secret: str, id_: str, body: bytes) -> tuple[str | None, float]:
-    """Post once. Return the error, if any, and the seconds that the endpoint asks to wait."""
+    """Post once. Return the error, if any, and the seconds for which the endpoint should then be left alone."""
     try:
         headers = {"content-type": "application/json"} | sign(secret, id_, body)
         async with (
@@ -125,27 +126,25 @@ async def post(url: str, secret: str, id_: str, body: bytes) -> tuple[str | None
             client.stream("POST", url, content=body, headers=headers) as response,  # its body is never read
         ):
             error = None if response.is_success else f"HTTP {response.status_code}"
-            return error, parse_retry_after(response.headers.get("retry-after", ""))
+            pause = 0 if response.status_code in REJECTED_BODY else FIRST_WAIT_SECONDS
+            return error, max(pause, parse_retry_after(response.headers.get("retry-after", "")))
     except Exception as failure:  # a customer's URL or server can cause almost any kind
-        return f"{failure!r:.200}", 0.0
+        return f"{failure!r:.200}", FIRST_WAIT_SECONDS
 
 
 async def serve(db: sqlite3.Connection, tenant: str, turn: asyncio.Lock) -> None:
     """Post a tenant's notifications until none is due."""
-    failures = 0
     while row := db.execute(NEXT, (tenant, time.time())).fetchone():
         number, attempts, *request = row
-        error, retry_after = await post(*request)
+        error, pause = await post(*request)
         if error is None:
             db.execute("DELETE FROM undelivered WHERE number = ?", [number])
-            failures = 0
         else:
-            # The notification waits, so that others can pass it. So does the tenant, whose endpoint may be down.
-            db.execute(POSTPONE, (error, time.time() + max(back_off(attempts), retry_after), number))
-            await asyncio.sleep(max(back_off(failures), retry_after))
+            # Only the notification backs off. A growing pause of its tenant would starve the ones behind it.
+            db.execute(POSTPONE, (error, time.time() + max(back_off(attempts), pause), number))
+            await asyncio.sleep(pause)
             async with turn:  # however many tenants fail, their retries take only a small share of the core
                 await asyncio.sleep(1 / RETRIES_PER_SECOND)
-            failures += 1
 
 
 def flush(db: sqlite3.Connection) -> bool:

@@ -14,6 +14,7 @@ import uuid
 from collections import defaultdict
 from contextlib import closing, contextmanager, suppress
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from itertools import pairwise
 from pathlib import Path
 from types import SimpleNamespace
 
@@ -176,13 +177,15 @@ def test_retries_back_off_honour_retry_after_and_are_signed_anew_with_one_id(db,
     (secret,) = register(db, server, "a")
     server.answers["a"] = [(429, "70"), (503, "1"), DISCONNECT, 302, 307, *[500] * 5]
     store(db, notification("a"))
-    asyncio.run(webhook.serve(db, "a", asyncio.Lock()))
-    assert waits[::2] == [70, 10, 20, 40, 80, 160, 320, 600, 600, 600]
-    assert set(waits[1::2]) == {1 / webhook.RETRIES_PER_SECOND}
+    for _ in range(20):
+        asyncio.run(webhook.serve(db, "a", asyncio.Lock()))
+        waits += [due - webhook.time.time() + 0.001 for (due,) in select(db, "due")]
+    times = [int(request.headers["webhook-timestamp"]) for request in server.requests["a"]]
+    assert [later - earlier for earlier, later in pairwise(times)] == [70, 10, 20, 40, 80, 160, 320, 600, 600, 600]
     assert (server.accepted("a"), list(server.requests), select(db, "*")) == ([0], ["a"], [])
     assert len({request.headers["webhook-id"] for request in server.requests["a"]}) == 1
     last = server.requests["a"][-1]
-    signed = f"{last.headers['webhook-id']}.{100 + int(sum(waits))}.".encode() + last.body
+    signed = f"{last.headers['webhook-id']}.{times[-1]}.".encode() + last.body
     signature = hmac.digest(base64.b64decode(secret[6:]), signed, "sha256")
     assert last.headers["webhook-signature"] == f"v1,{base64.b64encode(signature).decode()}"
 
@@ -192,7 +195,18 @@ def test_later_notifications_pass_one_that_failed(db, server, waits):
     server.answers["a"] = [204, 400]
     store(db, *(notification("a", n) for n in range(4)))
     asyncio.run(webhook.serve(db, "a", asyncio.Lock()))
+    waits.append(webhook.FIRST_WAIT_SECONDS)
+    asyncio.run(webhook.serve(db, "a", asyncio.Lock()))
     assert server.accepted("a") == [0, 2, 3, 1]
+
+
+@pytest.mark.parametrize(("status", "seconds"), [(422, 1), (500, 61)])
+def test_a_run_of_rejected_notifications_does_not_starve_the_next(db, server, waits, status, seconds):
+    register(db, server, "a")
+    server.answers["a"] = [status] * 12
+    store(db, *(notification("a", n) for n in range(13)))
+    asyncio.run(webhook.serve(db, "a", asyncio.Lock()))
+    assert (server.accepted("a")[0], sum(waits) < seconds) == (12, True)
 
 
 def test_an_attempt_ends_whatever_the_endpoint_does(db, server, monkeypatch):

@@ -1,6 +1,7 @@
 """After the steps of docs/erasure.md, no file and no internal topic has a value of a removed tenant's events."""
 
 import json
+import shutil
 from pathlib import Path
 
 from tests.e2e.harness import PATIENCE, running_job
@@ -56,9 +57,11 @@ def test_a_removed_tenant_leaves_no_event_behind(broker, spark, tmp_path):
         client.await_committed(job.subscriptions_group, job.topics.subscriptions)
         assert tocsin(index, "index", "compact", "--all").returncode == 0
         assert job.stop() == 0
+        assert tocsin(index, "index", "gc", "--now").returncode == 0
+        assert files_with(MARK, tmp_path) == files_with(FILTER_MARK, tmp_path) == []  # even with the statistics
+        shutil.rmtree(index / "statistics")
         job.start()
         wait_for(lambda: not topics_with_mark(job.settings), PATIENCE, "the alert log keeps the events")
         assert job.stop() == 0
-        assert tocsin(index, "index", "gc", "--now").returncode == 0
     assert files_with(MARK, tmp_path, cache_folder() / "scratch") == []
     assert files_with(FILTER_MARK, tmp_path) == []

@@ -1,5 +1,7 @@
 """The events and keys of a removed policy leave the alert log, however slowly it grows."""
 
+import threading
+
 import pytest
 
 from tests.support.stream.committed_records import committed
@@ -73,6 +75,35 @@ def test_matches_that_wait_postpone_the_trimming(job):
     job.start().batch({0: 3, 1: 1})
     assert (snapshots_of(job), has_mark(job)) == (set(), True)
     job.run.batch()
+    assert not has_mark(job)
+
+
+def test_a_stage_that_lags_leaves_no_older_snapshot_behind(job, monkeypatch):
+    may_apply, apply = threading.Event(), stage.AlertStage._apply
+    with monkeypatch.context() as patch:
+        patch.setattr(stage.AlertStage, "_apply", lambda *given: may_apply.wait(60) and apply(*given))
+        patch.setattr(stage, "MIN_SNAPSHOT_BYTES", 0)
+        job.start()
+        for changes in ({}, {"gone": None}, {}):
+            job.subscribe(changes)
+            job.publish(0, {"x": 3})
+            job.run.batch()
+        may_apply.set()
+        assert (len(snapshots_of(job)), has_mark(job)) == (1, True)
+    end_round(job, 1)
+    assert (len(snapshots_of(job)), has_mark(job)) == (1, False)
+
+
+def test_a_key_that_has_expired_leaves_the_snapshot(job_with):
+    job = job_with()
+    job.subscribe({"run": {"filter": "x = 1", "alert": {"per": "mail", "on_change": True}}})
+    job.start()
+    for x in (1, 0):
+        job.publish(0, {"x": x, "mail": MARK})
+    job.run.batch()
+    job.start().advance(0)
+    assert (len(snapshots_of(job)), has_mark(job)) == (1, True)
+    job.start().advance(90 * 24 * 60)
     assert not has_mark(job)
 
 
