@@ -26,6 +26,7 @@ _METERED: Final = replace(NO_LIMITS, cost=2**50, work=2**50)
 
 _LEAST_SIZE: Final = 2**12
 _LEAST_WORK: Final = 2**18
+_LEAST_COST: Final = 2**6
 """Room for what leaves no trace in a tree, such as parentheses or the search of a mapping."""
 
 
@@ -70,6 +71,7 @@ def _limits_of(accepted: Subscription, content_bytes: int) -> Limits:
         filter_tokens=size,
         list_length=size,
         attribute_length=size,
+        cost=_round_up(2 * meter.cost(), _LEAST_COST),
         work=_round_up(2 * meter.work + content_bytes, _LEAST_WORK),
     )
 

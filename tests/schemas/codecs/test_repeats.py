@@ -61,13 +61,14 @@ def test_the_order_of_labels_is_no_change_but_the_type_of_a_value_is():
     assert read_repeat(accepted, encode({"filter": "a = true", "labels": accepted.labels})) is None
 
 
-def test_a_hostile_update_is_given_up_after_the_work_that_the_accepted_version_needs(monkeypatch):
+@pytest.mark.parametrize("pattern", ["%dy{0,800}", r"\pL{%d}x"])
+def test_a_hostile_update_is_given_up_after_the_work_that_the_accepted_version_needs(monkeypatch, pattern):
     compiled = []
     compile_pattern = cost.compile_pattern
     monkeypatch.setattr(cost, "compile_pattern", lambda text: compiled.append(text) or compile_pattern(text))
-    hostile = " or ".join(f"a matches '{n}y{{0,800}}'" for n in range(400))
+    hostile = " or ".join(f"a matches '{pattern % n}'" for n in range(20, 420))
     assert read_repeat(decode_subscription("id", encode({"filter": "a = 1"})), encode({"filter": hostile})) is None
-    assert len(compiled) < 100
+    assert len(compiled) < 20
 
 
 def test_a_malformed_record_needs_no_lookup():

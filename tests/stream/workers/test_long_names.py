@@ -154,3 +154,16 @@ def test_the_fields_below_a_long_name_do_not_copy_it():
         assert tracemalloc.get_traced_memory()[1] < 50 << 20
     finally:
         tracemalloc.stop()
+
+
+def test_a_long_dotted_name_in_a_table_takes_little_memory():
+    matcher = Matcher()
+    matcher.add("s", "a.b = 1")
+    table = pd.DataFrame({"a": [{"b": 1, "u." * 20_000: 1}]})
+    matcher.match_many(table.iloc[:0])
+    tracemalloc.start()
+    try:
+        assert [len(found) for found in matcher.match_many(table)] == [1]
+        assert tracemalloc.get_traced_memory()[1] < 100 << 20
+    finally:
+        tracemalloc.stop()

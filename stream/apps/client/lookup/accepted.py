@@ -8,7 +8,11 @@ from tocsin.schemas.records import Subscription
 from tocsin.schemas.values import to_utf8
 from tocsin.stream.apps.client.connection import Connection
 from tocsin.stream.apps.client.lookup.catalog import Catalog, Get
+from tocsin.stream.base.common import deadline
 from tocsin.stream.kafka.acls import check_topic_acl
+
+CONNECT_SECONDS = 3.0
+"""How long brokers that are away can delay the error of a check."""
 
 
 class AcceptedLookup:
@@ -32,7 +36,9 @@ class AcceptedLookup:
         connection = self._connection
         topic = connection.settings.topics.subscriptions
         with suppress(TocsinError):
-            if connection.has_topic(topic):
+            with deadline.within(CONNECT_SECONDS):
+                if not connection.has_topic(topic):
+                    return None
                 check_topic_acl(connection.settings, connection.metadata(), topic, "Read")  # spares a writer a timeout
-                return self._catalog.getter()
+            return self._catalog.getter()
         return None

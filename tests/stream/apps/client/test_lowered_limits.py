@@ -11,6 +11,7 @@ from tests.support.stream.served import served
 from tocsin.schemas.codecs.json_codec import decode_subscription
 from tocsin.schemas.filters.parser import parse_filter
 from tocsin.schemas.records import Subscription
+from tocsin.stream.records.entries import UNTIMED_HEADER
 from tocsin.testing import MemoryClient
 
 COSTLY, CHANGED = "a = 1 or b = 2", "a = 1 or b = 3"
@@ -71,6 +72,23 @@ def test_the_job_compares_a_record_with_the_write_before_it(job, lowered):
         assert [job.filters().get(id_) for id_ in ids] == [COSTLY, COSTLY, "c = 1", None, None]
         assert job.dead_letters() == [(id_, "expression.too_many_leaves") for id_ in ("back", "kept", "revived")]
         job.rebuild(at_once=2)
+
+
+def test_a_repeat_in_another_partition_undoes_no_removal_and_outranks_no_change(job, lowered):
+    job.start(**{"limits.leaves": 2})
+    for id_ in ("gone", "changed"):
+        job.write(id_, COSTLY, partition=0)
+    job.catch_up()
+    job.start()
+    job.write("gone", COSTLY, partition=1)
+    for partition in (1, 0):
+        job.producer.produce(job.source, None, "gone", partition=partition, headers=[(UNTIMED_HEADER, b"")])
+    assert job.producer.flush(30) == 0
+    job.step({0: 0, 1: 10})
+    job.write("changed", COSTLY, partition=1)
+    job.write("changed", "c = 1", partition=0)
+    job.catch_up()
+    assert ([job.filters().get(id_) for id_ in ("gone", "changed")], job.dead_letters()) == ([None, "c = 1"], [])
 
 
 def test_a_micro_batch_that_is_run_again_rejects_no_repeat(job, lowered, monkeypatch):
