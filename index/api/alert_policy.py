@@ -2,6 +2,7 @@
 
 from collections.abc import Mapping, Sequence
 from decimal import Decimal
+from string.templatelib import Template
 from typing import Any, TypedDict
 
 AlertPolicy = TypedDict(
@@ -16,7 +17,7 @@ AlertPolicy = TypedDict(
         "over": int | float | str | Decimal,
         "keep_window": bool,
         "on_change": bool,
-        "until": str,
+        "until": str | Template,
         "for": str,  # a keyword, which rules out the class syntax
         "repeat": str,
         "changed": str,

@@ -1,7 +1,8 @@
 """The rule that exempts a subscription which was accepted before from the present limits and checks.
 
-A record is a *repeat* if it decodes to the accepted version of its id, apart from ``paused``. A repeat is accepted,
-whatever has rejected it. So whoever rejects a record asks `read_repeat` afterwards, and a new check needs no exception.
+A record is a *repeat* if it decodes to the accepted version of its id, apart from ``paused`` and from whether its
+dots match line breaks. A repeat is accepted, whatever has rejected it. So whoever rejects a record asks `read_repeat`
+afterwards, and a new check needs no exception.
 
 The check must be outside `decode_subscription` or depend on `Limits`, because stored subscriptions are decoded too.
 """
@@ -14,9 +15,11 @@ from msgspec.structs import replace
 from tocsin.schemas.codecs.json_codec import decode_subscription, encode_subscription
 from tocsin.schemas.codecs.wire_subscription import until_subscription
 from tocsin.schemas.errors import ValidationError
-from tocsin.schemas.limits import DEFAULT_LIMITS, MAX_DEPTH, MAX_LEAVES, NO_LIMITS, Limits
+from tocsin.schemas.filters.dots import without_dot_flags
+from tocsin.schemas.limits import DEFAULT_LIMITS, LIMIT_CODES, MAX_DEPTH, MAX_LEAVES, NO_LIMITS, Limits
 from tocsin.schemas.records import Subscription
 from tocsin.schemas.validation.cost import CostMeter
+from tocsin.schemas.validation.rejections import MistakeError
 
 FindAccepted = Callable[[str], Subscription | None]
 """Returns the accepted version of an id, or None if it has none."""
@@ -30,8 +33,13 @@ _LEAST_COST: Final = 2**6
 """Room for what leaves no trace in a tree, such as parentheses or the search of a mapping."""
 
 
+def may_be_repeat(error: ValidationError) -> bool:
+    """Return whether the record that decoding has rejected is well formed, so that it may have been accepted before."""
+    return isinstance(error, MistakeError) or error.code in LIMIT_CODES
+
+
 def is_repeat(accepted: Subscription | None, subscription: Subscription) -> bool:
-    """Return whether a subscription equals the accepted version of its id, apart from ``paused``."""
+    """Return whether a subscription equals the accepted version of its id in all that a repeat must keep."""
     return accepted is not None and _content(accepted) == _content(subscription)
 
 
@@ -52,7 +60,8 @@ def read_repeat(accepted: Subscription | None, value: bytes) -> Subscription | N
 
 def _content(subscription: Subscription) -> bytes:
     """Return what a repeat must keep. Comparing trees instead would be recursive, and would take true for 1."""
-    return encode_subscription(replace(subscription, paused=False, labels=dict(sorted(subscription.labels.items()))))
+    labels = dict(sorted(subscription.labels.items()))
+    return without_dot_flags(encode_subscription(replace(subscription, paused=False, labels=labels)))
 
 
 def _limits_of(accepted: Subscription, content_bytes: int) -> Limits:

@@ -16,9 +16,9 @@ from tocsin.schemas.codecs.json_codec import decode_subscription
 from tocsin.schemas.codecs.wire_subscription import SubscriptionFields
 from tocsin.schemas.errors import TocsinError, ValidationError
 from tocsin.schemas.limits import NO_LIMITS
+from tocsin.schemas.semantics.lint.admission import admit_subscription
 from tocsin.stream.apps.client.results import Receipt, UpdateReceipt
 from tocsin.stream.apps.client.scope_guard import guard_scope
-from tocsin.stream.apps.client.writing.admission import admit_subscription
 from tocsin.stream.apps.client.writing.encoding import require_json
 from tocsin.stream.apps.server.backend import Backend, BackendParameter
 from tocsin.stream.apps.server.policy_schema import AlertPolicy

@@ -11,8 +11,8 @@ from tocsin.schemas.codecs.json_codec import decode_subscription, encode_subscri
 from tocsin.schemas.codecs.repeats import read_repeat
 from tocsin.schemas.errors import ValidationError
 from tocsin.schemas.limits import NO_LIMITS, Limits
+from tocsin.schemas.semantics.lint.admission import admit_subscription
 from tocsin.schemas.validation import cost
-from tocsin.stream.apps.client.writing.admission import admit_subscription
 
 PATTERNS = " or ".join(f"a matches '\\pL{{{n}}}x'" for n in range(1, 9))
 

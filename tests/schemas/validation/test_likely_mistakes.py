@@ -7,22 +7,23 @@ from unittest import mock
 import pytest
 
 from tocsin import Matcher, ValidationError
-from tocsin.schemas.codecs.json_codec import encode_subscription
+from tocsin.schemas.codecs.json_codec import decode_fields, decode_subscription, encode_subscription
 from tocsin.schemas.expression import Contains, Derive, In
 from tocsin.schemas.filters.cached_parser import FilterCache
 from tocsin.schemas.filters.parser import parse_filter
 from tocsin.schemas.functions.derived import derived_values
-from tocsin.schemas.semantics.lint.analysis import lint_subscription
+from tocsin.schemas.limits import DEFAULT_LIMITS
+from tocsin.schemas.semantics.lint.analysis import find_mistakes, lint_subscription
 from tocsin.schemas.validation.likely_mistakes import MAX_WARNINGS, find_likely_mistakes
 
 
 def warnings_of(text):
     """Return the warnings of a filter, which its tree must give too."""
-    of_text, of_tree = [], []
-    subscription = lint_subscription(
-        "s", json.dumps({"filter": text}).encode(), warn=of_text.append, may_be_stored=True
-    )
-    lint_subscription("s", encode_subscription(subscription), warn=of_tree.append, may_be_stored=True)
+    members, _ = decode_fields(record := json.dumps({"filter": text}).encode(), DEFAULT_LIMITS)
+    subscription = decode_subscription("s", record)
+    of_text = find_mistakes(subscription, members)
+    of_tree = []
+    lint_subscription("s", encode_subscription(subscription), warn=of_tree.append)
     assert of_text == of_tree
     return [message for message in of_text if "this filter" not in message]  # the mistake can make it constant
 

@@ -1,4 +1,4 @@
-"""A proven mistake is rejected where a subscription is written, and the job's decoder still accepts it."""
+"""A proven mistake is rejected in text that is being written, and the decoder of stored subscriptions accepts it."""
 
 import json
 import re
@@ -10,7 +10,7 @@ import pytest
 from tocsin import Matcher, ValidationError
 from tocsin.index.tools.explain.explanation import explain
 from tocsin.index.tools.explain.json_output import explanation_to_dict
-from tocsin.schemas.codecs.json_codec import decode_subscription
+from tocsin.schemas.codecs.json_codec import decode_subscription, encode_subscription
 from tocsin.schemas.codecs.json_event import decode_event
 from tocsin.schemas.semantics.lint.analysis import lint_subscription
 
@@ -23,9 +23,9 @@ ENGLISH = {
 MANY_WARNINGS = " or ".join(f"a.{n} = 1" for n in range(9))
 
 
-def lint(record, **options):
+def lint(record):
     found = []
-    lint_subscription("s", json.dumps(record).encode(), warn=found.append, **options)
+    lint_subscription("s", json.dumps(record).encode(), warn=found.append)
     return found
 
 
@@ -33,8 +33,10 @@ def assert_rejected(record, code, path, remedy):
     with pytest.raises(ValidationError, match=re.escape(remedy)) as raised:
         lint(record)
     assert (raised.value.code, raised.value.path[: len(path)]) == (code, path)
-    assert decode_subscription("s", json.dumps(record).encode()).id == "s"
-    assert raised.value.message in lint(record, may_be_stored=True)
+    stored = decode_subscription("s", json.dumps(record).encode())
+    with pytest.raises(ValidationError, match=re.escape(remedy)):
+        lint_subscription("s", json.dumps(record).encode())  # as in the job, which looks for no warnings
+    assert lint_subscription("s", encode_subscription(stored), warn=lambda _: None) == stored
 
 
 @pytest.mark.parametrize(

@@ -5,9 +5,10 @@ import msgspec
 from tests.support.schemas.avro_records import write_record
 from tocsin.schemas.alerts import format_policy
 from tocsin.schemas.codecs import avro_schemas
-from tocsin.schemas.codecs.json_codec import format_scope
 from tocsin.schemas.codecs.wire_expression import encode_expression
 from tocsin.schemas.codecs.wire_subscription import as_time
+from tocsin.schemas.filters.dots import to_stored_text
+from tocsin.schemas.filters.leaf_printer import format_tree
 from tocsin.schemas.records import Subscription
 
 SUBSCRIPTION_SCHEMA = avro_schemas.reader_of(avro_schemas.bundled_schema("subscription.avsc"))
@@ -27,6 +28,6 @@ def encode_subscription_avro(subscription: Subscription) -> bytes:
         "topic": subscription.topic,
         "alert": None if policy is None else msgspec.json.encode(format_policy(policy)).decode(),
         "paused": subscription.paused or None,
-        "scope": None if scope is None else format_scope(scope),
+        "scope": None if scope is None else to_stored_text(format_tree(scope)),
     }
     return write_record(SUBSCRIPTION_SCHEMA, record)
