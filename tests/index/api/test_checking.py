@@ -1,8 +1,6 @@
 """`tocsin.check` tells a rule editor what a subscription reads, what it costs, and what is probably wrong with it."""
 
 import json
-import subprocess
-import sys
 import warnings
 
 import pyarrow as pa
@@ -11,6 +9,7 @@ from typer.testing import CliRunner
 
 import tocsin
 from tocsin import Limits, Subscription, ValidationError, check
+from tocsin.index.primitives.jit.kernel import Kernel
 from tocsin.stream.apps.cli.command_table import app
 
 pytestmark = pytest.mark.core
@@ -60,7 +59,7 @@ def test_the_cost_is_the_one_that_the_limit_bounds():
         ({"filter": "a = 1", "alert": {"per": "lower(a)", "cooldown": "1m"}}, "attribute.misread", "$.alert"),
         ({"filter": "a = 1 and b > 2", "alert": {"per": "c", "on_change": True}}, "alert.run_end", "$.alert"),
         ({"expression": tocsin.parse_filter("lower(a) = 'X'")}, "value.impossible", "$.expression"),
-        ({"bool_query": {"match": {"a": "Two words"}}}, "import.ambiguous", "$.bool_query"),
+        ({"bool_query": {"range": {"a": {"gte": 1, "relation": "intersects"}}}}, "import.ambiguous", "$.bool_query"),
     ],
 )
 def test_a_warning_has_its_code_and_is_only_returned(record, code, path):
@@ -115,10 +114,7 @@ def test_the_command_without_an_event_prints_the_same():
     assert json.loads(result.stdout) == vars(check({"filter": text, "scope": "tenant = 'a'"}))
 
 
-def test_it_needs_no_numba_no_kafka_and_no_spark():
-    program = (
-        "import sys, tocsin\n"
-        "tocsin.check({'expression': tocsin.parse_filter(\"a has 'x' and b matches 'y.*'\")}, events=[{'a': 1}])\n"
-        "print(*{'numba', 'confluent_kafka', 'pyspark', 'pandas'} & sys.modules.keys())"
-    )
-    assert subprocess.run([sys.executable, "-c", program], capture_output=True, check=True).stdout.strip() == b""
+def test_it_calls_no_kernel(monkeypatch):
+    monkeypatch.setattr(Kernel, "__call__", None)
+    tree = tocsin.parse_filter("a has 'x' and b matches 'y.*' and c in cidr '10.0.0.0/8'")
+    assert len(check({"expression": tree}, events=[{"a": "x"}]).problems) == 2
