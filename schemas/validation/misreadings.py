@@ -76,10 +76,12 @@ def may_mislead(leaf: Any) -> bool:
     kind = type(leaf)
     if kind is Range:  # both bounds must be suspect, so one decides
         bound = leaf.ge or leaf.gt or leaf.le or leaf.lt
-        return type(bound) is str and _is_suspect_bound(bound)
+        return type(bound) is str and is_suspect_bound(bound)
     if kind is NotIn:
         return "" in leaf.values
-    return (kind is Matches or kind is Glob) and SUSPECT_LITERALS[kind](leaf.pattern)
+    if kind is Glob:
+        return "[" in leaf.pattern
+    return kind is Matches and _has_anchor(leaf.pattern)
 
 
 def find_misreading(leaf: Leaf) -> Misreading | None:
@@ -95,7 +97,8 @@ def subject_name(leaf: Any) -> str:
     return str(attribute)
 
 
-def _is_suspect_bound(text: str) -> bool:
+def is_suspect_bound(text: str) -> bool:
+    """Return whether a string is a level or an amount with a unit, which text order does not suit."""
     if text[:1].isalpha():
         return (word := text.lower()) in _SCALES[0] or word in _SCALES[1]
     return not text[-1:].isdigit() and _AMOUNT.fullmatch(text) is not None
@@ -231,11 +234,3 @@ _FINDERS: Final[Mapping[type, Callable[[Any], Misreading | None]]] = {
     Glob: _word_in_brackets,
     Matches: _one_anchor,
 }
-
-SUSPECT_LITERALS: Final[Mapping[type, Callable[[str], bool]]] = {
-    Range: _is_suspect_bound,
-    NotIn: lambda text: not text,
-    Glob: lambda pattern: "[" in pattern,
-    Matches: _has_anchor,
-}
-"""By kind of leaf, a quick test that at least one string of a misleading leaf passes."""

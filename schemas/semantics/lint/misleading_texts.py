@@ -37,7 +37,9 @@ _DOMAIN: Final = re.compile(r"(?:\.(?:com|org|edu|gov)|(?:kubernetes|k8s)\.io)\Z
 """Other endings are common in the names of numbers, as in ``price.net`` and ``disk.io``."""
 
 
-def find_misleading_leaves(text: str, suspects: Sequence[SignedLeaf], leaves: Sequence[SignedLeaf]) -> Iterator[str]:
+def find_misleading_leaves(
+    text: str, suspects: Sequence[SignedLeaf], leaves: Sequence[SignedLeaf]
+) -> Iterator[Rejection]:
     """Yield a `Rejection` for each misleading leaf whose name the text never has in parentheses."""
     found = [
         (leaf, misreading)
@@ -58,7 +60,7 @@ def find_misleading_leaves(text: str, suspects: Sequence[SignedLeaf], leaves: Se
         )
 
 
-def find_unquoted_names(text: str, suspects: Sequence[SignedLeaf]) -> Iterator[str]:
+def find_unquoted_names(text: str, suspects: Sequence[SignedLeaf]) -> Iterator[Rejection]:
     """Yield a `Rejection` for each name that is read as a calculation, such as ``example.org/team`` or ``eth-0``."""
     calculations = [leaf for leaf, _ in suspects if _has_arithmetic(leaf)]
     if not calculations:

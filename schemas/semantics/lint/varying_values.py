@@ -9,7 +9,7 @@ from typing import Any
 from tocsin.schemas.codecs.wire_subscription import SubscriptionFields
 from tocsin.schemas.expression import And, Derive, In, Range
 from tocsin.schemas.records import Subscription
-from tocsin.schemas.semantics.lint.patterns import is_topic_name
+from tocsin.schemas.semantics.lint.patterns import is_topic_name, is_type_name, may_have_wildcard
 from tocsin.schemas.semantics.lint.sql_spellings import may_have_sql_spellings
 from tocsin.schemas.semantics.lint.witnesses import may_be_constant
 
@@ -42,4 +42,6 @@ def may_reject_values(leaf: Any, values: Sequence[Any]) -> bool:
 
 def _may_warn_of_values(leaf: Any, values: Sequence[Any]) -> bool:
     attribute = getattr(leaf, "attribute", "")
-    return not isinstance(attribute, str) or is_topic_name(attribute)
+    if not isinstance(attribute, str) or is_topic_name(attribute):
+        return True
+    return is_type_name(attribute) and isinstance(values[0], str) and may_have_wildcard("".join(values))

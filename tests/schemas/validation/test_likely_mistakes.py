@@ -6,22 +6,21 @@ from unittest import mock
 
 import pytest
 
+from tests.support.schemas.mistakes import mistakes_of
 from tocsin import Matcher, ValidationError
-from tocsin.schemas.codecs.json_codec import decode_fields, decode_subscription, encode_subscription
+from tocsin.schemas.codecs.json_codec import decode_subscription, encode_subscription
 from tocsin.schemas.expression import Contains, Derive, In
 from tocsin.schemas.filters.cached_parser import FilterCache
 from tocsin.schemas.filters.parser import parse_filter
 from tocsin.schemas.functions.derived import derived_values
-from tocsin.schemas.limits import DEFAULT_LIMITS
-from tocsin.schemas.semantics.lint.analysis import find_mistakes, lint_subscription
+from tocsin.schemas.semantics.lint.analysis import lint_subscription
 from tocsin.schemas.validation.likely_mistakes import MAX_WARNINGS, find_likely_mistakes
 
 
 def warnings_of(text):
     """Return the warnings of a filter, which its tree must give too."""
-    members, _ = decode_fields(record := json.dumps({"filter": text}).encode(), DEFAULT_LIMITS)
-    subscription = decode_subscription("s", record)
-    of_text = find_mistakes(subscription, members)
+    subscription = decode_subscription("s", json.dumps({"filter": text}).encode())
+    of_text = mistakes_of({"filter": text})
     of_tree = []
     lint_subscription("s", encode_subscription(subscription), warn=of_tree.append)
     assert of_text == of_tree
@@ -168,10 +167,9 @@ def test_the_hint_of_a_syntax_error_fits_its_operands(text, message):
     ids=str,
 )
 def test_a_spelling_that_is_misread_gets_a_warning_from_the_cache_and_from_the_parser(record, message):
-    first, cached, parsed = [], [], []
-    for found in (first, cached):
-        lint_subscription("s", json.dumps(record).encode(), warn=found.append, may_be_stored=True)
+    first = mistakes_of(record)
+    cached = mistakes_of(record)
     with mock.patch.object(FilterCache, "parse", return_value=None):
-        lint_subscription("s", json.dumps(record).encode(), warn=parsed.append, may_be_stored=True)
+        parsed = mistakes_of(record)
     assert first == cached == parsed
     assert [message in warning for warning in first] == [True] * (message is not None)

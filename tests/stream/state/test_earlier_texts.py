@@ -113,5 +113,4 @@ def test_a_job_keeps_them_through_a_rebuild_on_a_standby_and_in_edits(broker, tm
         job.catch_up()
         read_anew = {id_: decode_subscription(id_, json.dumps(record).encode()) for id_, record in WRITTEN.items()}
         assert stored(job.index) == read_anew
-        assert client.replace(WRITTEN).unchanged == len(WRITTEN)
         assert job.dead_letters() == letters

@@ -1,6 +1,5 @@
 """A valid subscription that misses silently gets a warning with a remedy, and a sound one gets none."""
 
-import json
 import re
 import warnings
 from datetime import UTC, datetime
@@ -11,6 +10,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 import tocsin
+from tests.support.schemas.mistakes import mistakes_of
 from tests.support.strategies import expressions, rich_expressions, rich_subscription
 from tocsin import AmbiguousQueryWarning, Matcher, ValidationError
 from tocsin.schemas.codecs.json_codec import encode_subscription
@@ -27,10 +27,7 @@ NOW = datetime(2026, 1, 1, tzinfo=UTC)
 
 
 def warnings_of(record):
-    found = []
-    fields = {"filter": record} if isinstance(record, str) else record
-    lint_subscription("s", json.dumps(fields).encode(), warn=found.append, may_be_stored=True)
-    return found
+    return mistakes_of({"filter": record} if isinstance(record, str) else record)
 
 
 @pytest.mark.parametrize(
@@ -131,10 +128,7 @@ def test_the_quick_test_passes_every_constant_filter_on(data):
 @settings(max_examples=300)
 @given(rich_subscription("s", 5))
 def test_the_analysis_accepts_every_valid_subscription(subscription):
-    assert (
-        lint_subscription("s", encode_subscription(subscription), warn=str, may_be_stored=True).mode
-        == subscription.mode
-    )
+    assert lint_subscription("s", encode_subscription(subscription), warn=str).mode == subscription.mode
 
 
 @pytest.mark.parametrize("operand", ["lower(a)", "lower(a.0)", "lower(`$keys`)", "lower(length(a))", "upper(a)"])

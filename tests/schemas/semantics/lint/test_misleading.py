@@ -17,7 +17,7 @@ from tocsin.schemas.filters.leaf_printer import format_attribute
 from tocsin.schemas.filters.parser import parse_filter
 from tocsin.schemas.predicates import iterate_leaves, names_of
 from tocsin.schemas.semantics.lint.analysis import lint_subscription
-from tocsin.schemas.semantics.lint.leaf_mistakes import is_ordinary, is_suspect_literal
+from tocsin.schemas.semantics.lint.leaf_mistakes import is_ordinary
 from tocsin.schemas.semantics.reference.oracle import matches
 
 pytestmark = pytest.mark.core
@@ -271,11 +271,7 @@ def test_an_ordinary_value_with_a_star_gets_none(text):
 
 @pytest.mark.parametrize("text", [*(one[0].format("a") for one in MISTAKES), "type = 'invoice.*'"])
 def test_the_quick_tests_pass_every_mistake_on(text):
-    leaf = parse_filter(text)
-    fields = (getattr(leaf, field, None) for field in ("gt", "ge", "lt", "le", "pattern"))
-    literals = [one for one in (*fields, *getattr(leaf, "values", ())) if isinstance(one, str)]
-    assert not is_ordinary(leaf)
-    assert any(is_suspect_literal(type(leaf), literal) for literal in literals)
+    assert not is_ordinary(parse_filter(text))
 
 
 @pytest.mark.parametrize("text", ["a > 1", "a != 'x'", "type = 'a.b'", "a >= '2026-05-01'", "a matches '[^x]+'"])
