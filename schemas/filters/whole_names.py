@@ -6,13 +6,15 @@ from typing import Final, NamedTuple
 from tocsin.schemas.filters.leaf_printer import format_attribute
 from tocsin.schemas.filters.shapes import COMMENT, NAME, NUMBER, STRING
 
-_WORD: Final = r"[$@]*+\w[\w$@]*+"
+_WORD: Final = r"[$@]{0,2}\w[\w$@]*+"
 _SUBSCRIPT: Final = rf"\.?\[(?:{NAME}|{STRING}|\*?)\]"
 _PATH: Final = (
     rf"(?:(?P<root>[$@]?(?=\.(?![0-9]))|\$(?=\[))(?:\.(?:{_WORD}|{NAME})|{_SUBSCRIPT})|{_WORD}|{NAME})"
     rf"(?>\.(?:{NAME}|{STRING})|{_SUBSCRIPT}|(?:\.++|-++|\\?[./:-]){_WORD})*+"
 )
-_TOKEN: Final = re.compile(rf"{STRING}|{COMMENT}|(?P<path>{_PATH})")
+_TOKEN: Final = re.compile(rf"{STRING}|{COMMENT}|(?P<path>{_PATH})|(?:['\"`]|/\*)(?s:.*)")
+"""A quote or a comment that is not closed takes the rest, so that a search takes linear time."""
+
 _PART: Final = re.compile(rf"\.?\[(?P<key>{NAME}|{STRING})\]|(?P<quoted>{NAME}|{STRING})|\.?\[\*?\]|\\")
 _VALID: Final = re.compile(rf"{NAME}|{NUMBER}|[^\W\d]\w*+(?>\.\w++)*+")
 _OPERATOR: Final = re.compile(

@@ -10,7 +10,8 @@ _RUN: Final = re.compile(r"[A-Z]?[a-z]{2,}|[A-Z]{2,}(?![a-z])")
 _SEPARATORS: Final = ("*", " ", ":")
 
 _TAGS: Final = re.compile(
-    r"trace|debug|info|notice|warn|warning|error|fatal|crit|critical|alert|emerg|dbg|inf|wrn|err|ftl|api|sql|host|ok"
+    r"trace|debug|info|notice|warn|warning|error|fatal|crit|critical|alert|emerg|dbg|inf|wrn|err|ftl|ok"
+    r"|api|sql|host|json|stdin|stdout|stderr"
 )
 """Frequent in logs, so these are words even if they are short or in alphabetical order."""
 
@@ -18,7 +19,7 @@ _ALPHABETS: Final = tuple(map(frozenset, ("aeiouy", "nsew", "acgtun", "ivxlcdm",
 """Classes that can be pronounced: vowels, directions, bases, numerals, operations, initials of levels, and keys."""
 
 _SYLLABLES: Final = re.compile(
-    r"(?:s?[^aeiouy][hlrw]?|[cpt]hr|s[^aeiouy])?[aeiouy]++(?:[^aeiouy]{1,3}+[aeiouy]++)*+(?:[^aeiouy]{0,2}[hstx]?)"
+    r"(?:s?[^aeiouy][hlrw]?|[cpt]hr|s[^aeiouy])?[aeiouy]++(?:[^aeiouy]{1,4}+[aeiouy]++)*+(?:[^aeiouy]{0,2}[hstx]?)"
 )
 _DOUBLED: Final = re.compile(r"(.)\1")
 

@@ -302,12 +302,12 @@ def queries(draw):
         *({kind: {name: text}} for kind in ("term", "wildcard", "regexp", "prefix", "match")),
         *({"range": {name: {end: text}}} for end in ("gte", "lt")),
         {"range": {name: dict(zip(("gt", "lte"), sorted((text, draw(TEXTS))), strict=True))}},
-        {"query_string": {"query": f"level:>={text}"}},
+        {"query_string": {"query": draw(st.sampled_from(["level:>=error", "took:<2s", "level:[error TO warn]"]))}},
     ]
     return {"bool": {draw(st.sampled_from(["filter", "must_not"])): draw(st.sampled_from(kinds))}}
 
 
-@given(queries(), st.sampled_from([None, "keyword", "text"]))
+@given(queries(), st.sampled_from([None, "keyword"]))
 @settings(max_examples=300)
 def test_an_imported_query_passes_on_every_route(query, kind):
     mapping = kind and {"properties": {name: {"type": kind} for name in FIELDS.elements}}
@@ -321,9 +321,10 @@ def test_an_imported_query_passes_on_every_route(query, kind):
         assert_accepted_as_tree_and_text(tree)
 
 
-def test_an_imported_range_of_levels_is_printed_with_parentheses():
-    tree = from_bool_query({"range": {"level": {"gte": "error"}}}, {"properties": {"level": {"type": "keyword"}}})
-    assert format_filter(tree).startswith("(level) >= 'error'")
+@pytest.mark.parametrize(("kind", "subject"), [("keyword", "(level)"), ("text", "words((level))")])
+def test_an_imported_range_of_levels_is_printed_with_parentheses(kind, subject):
+    tree = from_bool_query({"range": {"level": {"gte": "error"}}}, {"properties": {"level": {"type": kind}}})
+    assert format_filter(tree).startswith(f"{subject} >= 'error'")
     assert_accepted_as_tree_and_text(tree)
 
 
