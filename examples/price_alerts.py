@@ -15,6 +15,7 @@ import sqlite3
 import tempfile
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager, closing, suppress
+from datetime import UTC, datetime
 from decimal import Decimal
 from pathlib import Path
 from typing import Annotated, Any
@@ -88,11 +89,16 @@ def format_price(price: float) -> str:
 
 
 async def _client_of(request: Request) -> Any:
-    return request.app.state.client
+    client = request.app.state.client
+    if isinstance(client, AsyncMemoryClient):  # it is made for tests, so its clock moves only when it is told to
+        with suppress(ValueError):  # another request has moved it further
+            await client.advance(datetime.now(UTC))
+    return client
 
 
 Client = Annotated[tocsin.AsyncClient, Depends(_client_of)]
-User = Annotated[str, PathPart(pattern=r"^\w{1,30}$")]  # without a slash, so no user can form another's ids
+# A name in any script. It has no slash, so no user can form another's ids.
+User = Annotated[str, PathPart(pattern=r"^[\p{L}\p{N}_][\p{L}\p{M}\p{N}_ .'\u2019-]{0,29}$")]
 Name = Annotated[str, Body(min_length=1, max_length=50)]
 Price = Annotated[float, Body(ge=0, le=1e9)]
 

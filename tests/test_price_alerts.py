@@ -5,6 +5,7 @@ import subprocess
 import sys
 import urllib.request
 from contextlib import closing, suppress
+from datetime import UTC, datetime, timedelta
 
 import pytest
 from fastapi.testclient import TestClient
@@ -79,9 +80,23 @@ def test_a_restart_stores_each_alert_once_even_if_the_group_has_lost_its_positio
             assert [status for _, status in inbox(web, "first", count)] == ["firing", "resolved", "firing"][:count]
 
 
+def test_a_price_has_the_present_time_however_long_ago_the_server_started(tmp_path):
+    client = AsyncMemoryClient(now=datetime.now(UTC) - timedelta(minutes=5))
+    with TestClient(price_alerts.create_app(client, tmp_path / "inbox.db")) as web:
+        watch(web, "first", 25)
+        before = datetime.now(UTC) - timedelta(milliseconds=1)
+        report(web, 20)
+        inbox(web, "first", 1)
+        (alert,) = web.get("/api/users/first/inbox").json()
+        (incident,) = web.get("/api/users/first/cheap").json()
+    for time in (alert["time"], incident["since"]):
+        assert before <= datetime.fromisoformat(time) <= datetime.now(UTC)
+
+
 def test_bad_requests_get_their_status(web):
     assert [watch(web, "first", limit).status_code for limit in ("cheap", "nan", -1)] == [422] * 3
-    assert watch(web, "a.b", 1).status_code == 422
+    assert [watch(web, user, 1).status_code for user in (".a", "a<b", "a%0A", "a" * 31)] == [422] * 4
+    assert watch(web, "first%2Fother", 1).status_code == 404
     assert web.patch("/api/users/first/alerts", json={"product": "none", "paused": True}).status_code == 404
 
 
@@ -134,8 +149,28 @@ def test_a_user_watches_a_product_and_gets_an_alert_in_the_browser(url):
         assert owned == [0, 1]
         expect(alerts).to_contain_text(f"{HOSTILE} for at most 10.00, now at north")
         assert (page.locator("b").count(), page.evaluate("document.documentElement.scrollWidth")) == (0, 375)
-        page.get_by_role("button", name="Pause").click()
+        page.get_by_role("button", name="Pause").press("Enter")
         expect(alerts).to_contain_text("paused")
+        expect(page.get_by_role("button", name="Resume")).to_be_focused()
         page.get_by_role("button", name="Remove").click()
         expect(alerts).to_have_count(0)
         expect(page.locator("#error")).to_be_empty()
+
+        for name in ("Mary-Ann O'Brien", "李", "अनिल", "Jose\N{COMBINING ACUTE ACCENT} "):
+            page.fill("#user", name)
+            submit("#watch", product="mug1", limit="1")
+            expect(alerts).to_have_count(1)
+        page.fill("#user", "José")
+        submit("#watch", product="mug2", limit="1")
+        expect(alerts).to_have_count(2)
+
+        changes = []
+        page.on("request", lambda request: request.method == "GET" or changes.append(request.method))
+        page.get_by_role("button", name="Remove").first.click()
+        expect(alerts).to_have_count(1)
+        page.mouse.down(click_count=2)  # on the button that has moved up
+        page.mouse.up(click_count=2)
+        with page.expect_response("**/prices"):
+            page.dblclick("#report button")
+        assert changes == ["DELETE", "POST"]
+        expect(alerts).to_contain_text("mug2")
