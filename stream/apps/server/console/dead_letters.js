@@ -1,7 +1,7 @@
 // The latest records that the job rejected.
 
 import { request } from "./api.js";
-import { byId, element, formatNumber, latestOnly, setNotice, setText, updateList } from "./dom.js";
+import { byId, element, formatDate, formatNumber, latestOnly, setNotice, setText, updateList } from "./dom.js";
 
 const SHOWN = 50;
 const list = byId("letters");
@@ -33,7 +33,7 @@ export async function loadDeadLetters() {
 }
 
 function entry({ reason, message, topic, partition, offset, time, key, value }) {
-  const origin = `${topic}/${partition}/${offset}${time ? ` · ${new Date(time).toLocaleString("en-GB")}` : ""}`;
+  const origin = `${topic}/${partition}/${offset}${time ? ` · ${formatDate(time)}` : ""}`;
   return element(
     "li",
     element("div.row", element("span.pill.bad", reason), element("strong", key), element("span.end.muted", origin)),

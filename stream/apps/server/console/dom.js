@@ -12,14 +12,32 @@ export function element(name, ...children) {
 }
 
 export function fill(node, ...children) {
-  node.replaceChildren();
-  for (const child of children.flat()) {
-    if (child != null && child !== false) node.append(child);
-  }
+  keepingFocus(node, () => {
+    node.replaceChildren();
+    for (const child of children.flat()) {
+      if (child != null && child !== false) node.append(child);
+    }
+  });
 }
 
-export function linkButton(text, label, action) {
-  return Object.assign(element("button.link", text), { type: "button", ariaLabel: label, onclick: action });
+/**
+ * Change a node's content. If that removes the focused element, the focus moves to the new one with the same
+ * `data-control`, or else to the nearest focusable element around the content.
+ */
+function keepingFocus(node, change) {
+  const focused = node.contains(document.activeElement) ? document.activeElement : null;
+  change();
+  if (!focused || focused.isConnected) return;
+  const successor = [...node.querySelectorAll("[data-control]")].find((one) => one.dataset.control === focused.dataset.control);
+  (successor ?? node.closest("[tabindex]"))?.focus({ preventScroll: true });
+}
+
+/** The button ignores presses until its action has ended. One with the same `control` inherits its focus. */
+export function linkButton(text, label, action, control = label) {
+  const button = Object.assign(element("button.link", text), { type: "button", ariaLabel: label });
+  button.dataset.control = control;
+  button.onclick = () => runOnce(button, async () => action());
+  return button;
 }
 
 /** Change a node's text only if it differs, because every change is read aloud and clears the selection. */
@@ -59,12 +77,8 @@ export async function runOnce(button, action) {
   await action().finally(() => setDisabled(button, false));
 }
 
-/**
- * Show one entry per item. An entry whose key is unchanged stays in place, so it keeps the focus and the selection.
- * If the focused entry is replaced, the focus moves to the element around the list.
- */
+/** Show one entry per item. An entry whose key is unchanged stays in place, so it keeps the selection. */
 export function updateList(list, items, keyOf, render) {
-  const hadFocus = list.contains(document.activeElement);
   const shown = new Map([...list.children].map((node) => [node.dataset.key, node]));
   const nodes = items.map((item) => {
     const key = keyOf(item);
@@ -73,13 +87,14 @@ export function updateList(list, items, keyOf, render) {
     node.dataset.key = key;
     return node;
   });
-  for (const node of [...list.children]) {
-    if (!nodes.includes(node)) node.remove();
-  }
-  for (const [at, node] of nodes.entries()) {
-    if (list.children[at] !== node) list.insertBefore(node, list.children[at] ?? null);
-  }
-  if (hadFocus && !list.contains(document.activeElement)) list.parentElement.focus();
+  keepingFocus(list, () => {
+    for (const node of [...list.children]) {
+      if (!nodes.includes(node)) node.remove();
+    }
+    for (const [at, node] of nodes.entries()) {
+      if (list.children[at] !== node) list.insertBefore(node, list.children[at] ?? null);
+    }
+  });
 }
 
 /** Call `search` with the trimmed text of a search box when it is submitted, left or emptied. */
@@ -107,6 +122,8 @@ export const formatCount = (count, one, many) => `${formatNumber(count)} ${count
 export const formatShare = (share) => `${(share * 100).toFixed(1)}%`;
 
 export const formatTime = (time) => (time == null ? "–" : new Date(time).toLocaleTimeString("en-GB"));
+
+export const formatDate = (time) => new Date(time).toLocaleString("en-GB");
 
 export const sleep = (seconds) => new Promise((resolve) => setTimeout(resolve, seconds * 1000));
 

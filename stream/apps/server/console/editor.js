@@ -1,28 +1,31 @@
 // The filter editor: highlighting, inline errors, the preview, and subscribing.
 
-import { request } from "./api.js";
-import { byId, element, fill, latestOnly, runOnce, setNotice, setOutcome, sleep } from "./dom.js";
-import { highlight } from "./highlight.js";
+import { findSubscription } from "./api.js";
+import { byId, element, fill, formatCount, latestOnly, runOnce, setNotice, setOutcome, setText, sleep } from "./dom.js";
+import { hasComment, highlight } from "./highlight.js";
 import { formatLabels, parseLabels } from "./labels.js";
 import { readPolicy, showPolicy, summarisePolicy } from "./policy.js";
-import { renderPreview } from "./preview.js";
+import { fetchPreview, renderPreview } from "./preview.js";
+import { ask, dismissQuestion } from "./question.js";
 import { saveSubscription } from "./saving.js";
 
 const TYPING_SECONDS = 0.3;
+const CHECK_MS = 10_000;
 const filter = byId("filter");
 const scope = byId("scope");
 const nextPreview = latestOnly();
+const commented = new Set(); // the ids that this page has saved with comments
 
-// The stored subscription that the form stands for, or null, and the form's fields when it was loaded or saved.
+// The stored subscription that the form stands for, or null, and the form's fields and condition when it was loaded or saved.
 // Each filling of the form has its own object, so a slow save cannot affect a later one.
-let opened = { stored: null, fields: readFields() };
+let opened = { stored: null, fields: readFields(), condition: null, isDeleted: false };
 
 export function startEditor(onSaved) {
   filter.oninput = scope.oninput = byId("mode").onchange = byId("threshold").oninput = byId("policy").oninput = refresh;
   filter.onscroll = () => (byId("highlight").scrollTop = filter.scrollTop);
-  byId("id").oninput = labelButton;
-  byId("editor").oninput = () => setNotice(byId("saved"), null);
-  byId("clear").onclick = () => fillForm(null);
+  byId("id").oninput = showStored;
+  byId("editor").oninput = clearOutcome;
+  byId("clear").onclick = () => mayDiscard("Discard the unsaved changes in the form?") && fillForm(null);
   addEventListener("beforeunload", (event) => hasDraft() && event.preventDefault());
   addEventListener("reconnect", refresh);
   byId("editor").onsubmit = (event) => {
@@ -34,7 +37,21 @@ export function startEditor(onSaved) {
 
 /** Open a subscription in the form. */
 export function edit(subscription) {
-  if (!hasDraft() || confirm(`Discard the unsaved changes in the form, and edit ${subscription.id}?`)) fillForm(subscription);
+  if (mayDiscard(`Discard the unsaved changes in the form, and edit ${subscription.id}?`)) fillForm(subscription);
+}
+
+const mayDiscard = (question) => !hasDraft() || confirm(question);
+
+/** Say so if the form's subscription has been deleted, here or elsewhere. `listed` has some that exist. */
+export async function checkOpened(listed, signal) {
+  const form = opened;
+  const { stored } = form;
+  if (!stored) return;
+  const exists = listed.some(({ id }) => id === stored.id) || (await findSubscription(stored.id, signal));
+  if (form !== opened || form.stored !== stored) return;
+  form.isDeleted = !exists;
+  if (form.isDeleted && byId("saved").matches(".accepted")) setNotice(byId("saved"), null);
+  showStored();
 }
 
 function fillForm(subscription) {
@@ -49,9 +66,9 @@ function fillForm(subscription) {
   showPolicy(subscription?.alert);
   const kept = ["topic", "not_before", "not_after"].filter((name) => subscription?.[name]);
   setNotice(byId("kept"), kept.length ? `Also saved: ${kept.map((name) => `${name} ${subscription[name]}`).join(", ")}.` : null);
-  opened = { stored: subscription, fields: readFields() };
-  setNotice(byId("saved"), null);
-  labelButton();
+  opened = { stored: subscription, fields: readFields(), condition: condition(), isDeleted: false };
+  clearOutcome();
+  showStored();
   refresh();
   filter.focus();
 }
@@ -73,16 +90,23 @@ function readFields() {
   return Object.fromEntries(inputs.map(({ id, name, type, checked, value }) => [id || name, type === "checkbox" ? checked : value]));
 }
 
-const hasDraft = () => JSON.stringify(readFields()) !== JSON.stringify(opened.fields);
+const isSame = (a, b) => JSON.stringify(a) === JSON.stringify(b);
+
+const hasDraft = () => !isSame(readFields(), opened.fields);
 
 /** Only a newly typed id is trimmed, because a stored one may have spaces around it. */
 const readId = () => (opened.stored && byId("id").value === opened.fields.id ? opened.stored.id : byId("id").value.trim());
 
-const isUpdate = () => opened.stored?.id === readId();
+const isUpdate = () => opened.stored?.id === readId() && !opened.isDeleted;
 
-function labelButton() {
-  byId("save").textContent = isUpdate() ? "Update" : "Subscribe";
+/** Show what the button would do. */
+function showStored() {
+  setText(byId("save"), isUpdate() ? "Update" : "Subscribe");
+  const isGone = opened.isDeleted && opened.stored.id === readId();
+  setNotice(byId("deleted"), isGone ? `${opened.stored.id} has been deleted. Subscribe creates it again.` : null);
 }
+
+const hasComments = () => hasComment(filter.value) || hasComment(scope.value);
 
 function condition() {
   const mode = byId("mode").value;
@@ -94,6 +118,7 @@ async function refresh() {
   const signal = nextPreview();
   const preview = byId("preview");
   byId("threshold-field").hidden = byId("mode").value !== "threshold";
+  byId("comments").hidden = !hasComments() && !commented.has(opened.stored?.id);
   summarisePolicy();
   paint();
   if (!filter.value.trim()) {
@@ -105,7 +130,7 @@ async function refresh() {
   preview.classList.add("stale");
   await sleep(TYPING_SECONDS);
   try {
-    fill(preview, renderPreview(await request("POST", "preview", condition(), signal), Boolean(scope.value.trim())));
+    fill(preview, renderPreview(await fetchPreview(condition(), signal), Boolean(scope.value.trim())));
     preview.classList.remove("stale");
     showError(null);
   } catch (error) {
@@ -142,22 +167,47 @@ async function save() {
   const id = readId();
   const fields = readFields();
   const base = isUpdate() ? form.stored : null;
+  const wanted = condition();
+  const dropsComments = hasComments();
   try {
     // An update or a copy keeps the fields that the form cannot edit: the output topic and the validity period.
     const options = { id, priority: Number(fields.priority), labels: parseLabels(fields.labels), paused: fields.paused };
-    const record = { ...form.stored, ...condition(), ...options };
+    const record = { ...form.stored, ...wanted, ...options };
+    const isNew = !base || !isSame(wanted, form.condition);
+    if (isNew && !(await confirmDoubts(id, wanted, base ? "Update" : "Subscribe"))) return;
     showOutcome("", `Waiting for the job to accept ${id}…`);
     const receipt = await saveSubscription(id, record, base);
     if (!receipt) return showOutcome("warn", "Nothing was saved. To see the stored version, press Edit in the list.");
-    Object.assign(form, { stored: { ...record, etag: receipt.etag }, fields });
-    labelButton();
+    Object.assign(form, { stored: { ...record, etag: receipt.etag }, fields, condition: wanted, isDeleted: false });
+    if (dropsComments) commented.add(id);
+    else commented.delete(id);
+    showStored();
     const notes = (receipt.warnings ?? []).map((warning) => ` Warning: ${warning}.`);
     if (form === opened && hasDraft()) notes.push(" Your later changes are not saved.");
     showOutcome(notes.length ? "warn" : "good", `The job has accepted ${id}.${notes.join("")}`);
+    byId("saved").classList.add("accepted");
   } catch ({ status, message }) {
     const isUnsaid = status === 422 && base && !base.paused && !message.includes("previous version");
     showOutcome("bad", `${form === opened ? "" : `${id}: `}${message}${isUnsaid ? "; the previous version still matches" : ""}`);
   }
+}
+
+/** Return whether to save. If there is no preview, the write itself finds out whether the subscription is valid. */
+async function confirmDoubts(id, wanted, verb) {
+  const focused = document.activeElement;
+  const fields = readFields();
+  showOutcome("", `Checking ${id} on the latest events…`);
+  const report = await fetchPreview(wanted, AbortSignal.timeout(CHECK_MS)).catch(() => null);
+  if (!report?.doubts.length) return true;
+  setNotice(byId("saved"), null);
+  const basis = report.events ? `The check used the latest ${formatCount(report.events, "event", "events")}. ` : "";
+  const isWaiting = focused === document.activeElement && isSame(fields, readFields()); // others keep typing
+  return ask(`${basis}Save ${id} anyway?`, report.doubts, `${verb} anyway`, isWaiting);
+}
+
+function clearOutcome() {
+  setNotice(byId("saved"), null);
+  dismissQuestion();
 }
 
 function showOutcome(tone, message) {

@@ -1,9 +1,9 @@
 // The open runs and silences. The server reuses its list, so that reloading costs it little.
 
 import { request } from "./api.js";
-import { byId, element, formatNumber, formatTime, latestOnly, onSearch, setNotice, setText, updateList } from "./dom.js";
+import { byId, element, formatDate, formatNumber, formatTime, latestOnly, onSearch, setNotice, setText, updateList } from "./dom.js";
 import { searchQuery } from "./labels.js";
-import { formatKey, TONES } from "./policy.js";
+import { describePending, formatKey, TONES } from "./policy.js";
 
 const SHOWN = 100;
 const list = byId("firing");
@@ -23,8 +23,12 @@ export function startFiring() {
 export async function loadFiring() {
   const signal = nextLoad();
   try {
-    const { incidents, total, time } = await request("GET", `firing?limit=${SHOWN}&${searchQuery(search)}`, undefined, signal);
-    updateList(list, incidents, (incident) => JSON.stringify(incident), entry);
+    const { incidents, total, time, policies } = await request("GET", `firing?limit=${SHOWN}&${searchQuery(search)}`, undefined, signal);
+    const items = incidents.map((incident) => {
+      const policy = incident.status === "pending" && Object.hasOwn(policies, incident.id) && policies[incident.id];
+      return { ...incident, wait: policy && describePending(policy, Date.parse(incident.since), Date.parse(time)) };
+    });
+    updateList(list, items, (item) => JSON.stringify(item), entry);
     setNotice(list.nextElementSibling, search ? "Nothing that fits this search is firing." : "Nothing is firing.");
     setText(byId("firing-note"), `${total > SHOWN ? `the first ${SHOWN} of ` : ""}${formatNumber(total)} as of ${formatTime(time)}`);
     setNotice(byId("firing-error"), null);
@@ -35,13 +39,13 @@ export async function loadFiring() {
   }
 }
 
-function entry({ id, key, status, since, incident }) {
+function entry({ id, key, status, since, incident, wait }) {
   const summary = element(
     "div.row",
     element(`span.pill.${TONES[status]}`, status),
     element("strong", id),
     element("span", key === null ? "(unknown key)" : formatKey(key)),
-    element("span.end.muted", `since ${new Date(since).toLocaleString("en-GB")} · incident ${incident}`),
+    element("span.end.muted", `since ${formatDate(since)} · incident ${incident}`),
   );
-  return element("li", summary);
+  return element("li", summary, wait && element("p.muted", wait));
 }

@@ -3,7 +3,7 @@
 import { element } from "./dom.js";
 
 const MAX_HIGHLIGHTED = 20000;
-const TOKENS = /--.*|'[^']*'?|"[^"]*"?|-?\d[\d.]*|[\p{L}_][\p{L}\d_.]*|\s+|[^]/gu;
+const TOKENS = /--.*|\/\*[^]*?(?:\*\/|$)|'[^']*'?|"[^"]*"?|`[^`]*`?|-?\d[\d.]*|[\p{L}_][\p{L}\d_.]*|\s+|[^]/gu;
 const KEYWORDS = new Set(
   "all and any at between contains ends exists has in is least like matches not of or starts where with within".split(" "),
 );
@@ -21,8 +21,10 @@ export function highlight(text, errorAt = -1) {
 
 export const filterCode = (text) => element("code", highlight(text));
 
+export const hasComment = (text) => (text.match(TOKENS) ?? []).some((token) => kindOf(token) === "comment");
+
 function kindOf(token) {
-  if (token.startsWith("--")) return "comment";
+  if (token.startsWith("--") || token.startsWith("/*")) return "comment";
   if (token.startsWith("'")) return "string";
   if (/^(-?\d|(true|false|null)$)/i.test(token)) return "literal";
   return KEYWORDS.has(token.toLowerCase()) ? "keyword" : null;

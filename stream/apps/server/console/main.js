@@ -35,12 +35,15 @@ async function loadNewDeadLetters() {
   if (await loadDeadLetters()) lettersLoaded = began;
 }
 
-// A quick action has ended before the second click of a double click, which would repeat it.
-addEventListener("click", (event) => {
-  if (event.detail < 2 || !event.target.matches("button:is(.primary, .link)")) return;
-  event.preventDefault();
-  event.stopPropagation();
-}, { capture: true });
+// The second click of a double click, or a held key, would repeat an action, or press the button that has taken its place.
+for (const type of ["click", "keydown"]) {
+  addEventListener(type, (event) => {
+    const isRepeat = event.detail > 1 || (event.repeat && event.key === "Enter");
+    if (!isRepeat || !event.target.closest(type === "click" ? "button" : "button, input")) return;
+    event.preventDefault();
+    event.stopPropagation();
+  }, { capture: true });
+}
 
 startEditor(loadSubscriptions);
 startEventForm(resume);

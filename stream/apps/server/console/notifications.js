@@ -2,7 +2,7 @@
 
 import { findSubscription, request, serverEvents } from "./api.js";
 import {
-  byId, element, fill, formatCount, formatNumber, formatTime, latestOnly, onSearch, setNotice, setText, sleep,
+  byId, element, fill, formatCount, formatDate, formatNumber, formatTime, latestOnly, onSearch, setNotice, setText, sleep,
 } from "./dom.js";
 import { showExplanation } from "./explanation.js";
 import { formatKey, TONES } from "./policy.js";
@@ -121,7 +121,7 @@ async function describeWait(id, signal) {
   const found = await findSubscription(id, signal).catch(() => ({}));
   if (!found) return `There is no subscription ${id}. Enter a whole id, or press Watch in the list of subscriptions.`;
   const last = found.activity?.last_match;
-  const past = last ? `${id} last matched on ${new Date(last).toLocaleString("en-GB")}. ` : "";
+  const past = last ? `${id} last matched on ${formatDate(last)}. ` : "";
   const future = found.paused ? "It is paused, so none will come." : "Waiting for new ones.";
   return `${past}The latest records have no notification for ${id}; older ones are not searched. ${future}`;
 }

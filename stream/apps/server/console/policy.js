@@ -1,10 +1,11 @@
 // The alert policy: its fields in the editor, and policies and alerts as text.
 
 import { parseJson } from "./api.js";
-import { byId, formatCount, setText } from "./dom.js";
+import { byId, formatCount, formatDate, setText } from "./dom.js";
 
 export const TONES = { firing: "bad", silent: "warn", pending: "warn", resolved: "good" };
 
+const SECONDS = { w: 604_800, d: 86_400, h: 3600, m: 60, s: 1 };
 const inputs = [...byId("policy").querySelectorAll("input, textarea")];
 let loaded = new Map(); // by name, the stored value and the text that stands for it
 
@@ -54,13 +55,34 @@ export function summarisePolicy() {
   setText(byId("policy-summary"), policy ? formatPolicy(policy) : "none, so every match notifies");
 }
 
-export function formatPolicy(policy) {
+/** The expected keys can be many, so they are only counted unless `listsKeys` is set. */
+export function formatPolicy(policy, listsKeys = false) {
   const format = ([name, value]) => {
     if (value === true) return name;
-    if (name === "expect" && Array.isArray(value)) return `expect ${formatCount(value.length, "key", "keys")}`;
+    if (name === "expect" && Array.isArray(value) && !listsKeys) return `expect ${formatCount(value.length, "key", "keys")}`;
     return `${name} ${[value].flat().map(formatValue).join(" and ")}`;
   };
   return Object.entries(policy).map(format).join(", ");
+}
+
+/** Say what a run that began at `since`, and had not notified at `now`, waits for. Both are in milliseconds. */
+export function describePending(policy, since, now) {
+  const due = since + toMilliseconds(policy.for ?? "");
+  if (policy.for && now < due) return `Waits until it has lasted ${policy.for}, on ${formatDate(due)}.`;
+  // The job does not record which of these applies.
+  const isOnce = policy.cooldown === "forever";
+  const reasons = [
+    policy.cooldown && !isOnce && `the end of the key’s cooldown of ${policy.cooldown}`,
+    policy.at_most && `a match that the cap of ${formatCount(policy.at_most, "alert", "alerts")} within ${policy.within} admits`,
+    policy.for && "the job to catch up",
+  ].filter(Boolean);
+  if (isOnce && !reasons.length) return "Will not notify, because the key has done so before and the cooldown is forever.";
+  if (policy.for || !reasons.length) reasons.push("the key’s next match");
+  return `${policy.for ? `Has lasted ${policy.for}. ` : ""}Waits for ${reasons.join(", or ")}.${isOnce ? " A key notifies only once." : ""}`;
+}
+
+function toMilliseconds(duration) {
+  return [...duration.matchAll(/(\d+)([wdhms])/g)].reduce((sum, [, count, unit]) => sum + count * SECONDS[unit] * 1000, 0);
 }
 
 export function formatKey(key) {

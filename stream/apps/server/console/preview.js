@@ -1,15 +1,28 @@
-// Renders the preview of a filter.
+// Fetches and renders the preview of a filter.
 
+import { request } from "./api.js";
 import { attributeList, element, formatCount, formatNumber, formatShare } from "./dom.js";
 import { filterCode } from "./highlight.js";
 
 const SHOWN_PREDICATES = 50;
 const SUMMARY_ATTRIBUTES = 8;
 
+/** Return the server's report, with the likely mistakes of the whole subscription as `doubts`. */
+export async function fetchPreview(condition, signal) {
+  const report = await request("POST", "preview", condition, signal);
+  const doubts = [...report.warnings, ...report.problems.map((problem) => problem.message)];
+  // A report says nothing about the events outside the scope, so it cannot find a misspelt scope.
+  if (condition.scope && !report.events) {
+    const scope = await request("POST", "preview?show=0", { filter: condition.scope }, signal).catch(() => null);
+    signal?.throwIfAborted();
+    doubts.push(...(scope?.problems ?? []).map((problem) => `in the scope, ${problem.message}`));
+  }
+  return { ...report, doubts: [...new Set(doubts)] };
+}
+
 export function renderPreview(report, isScoped) {
   const events = isScoped ? "events in the scope" : "events";
-  const problems = report.problems.map((problem) => problem.message);
-  const warnings = [...new Set([...report.warnings, ...problems, ...(report.alerts?.warnings ?? [])])];
+  const warnings = [...new Set([...report.doubts, ...(report.alerts?.warnings ?? [])])];
   const notices = () => warnings.map((warning) => element("p.notice.warn", warning));
   if (report.invalid && !report.events) warnings.push(`${formatCount(report.invalid, "record is", "records are")} invalid; check events.format and the dead letters`);
   if (!report.events) return [...notices(), element("p.empty", `The filter is valid. There are no ${events} to preview it on yet.`)];

@@ -5,7 +5,7 @@ import {
   byId, element, formatCount, formatNumber, isDisabled, latestOnly, linkButton, onSearch, setDisabled, setNotice,
   setOutcome, setText, updateList,
 } from "./dom.js";
-import { edit, showPaused } from "./editor.js";
+import { checkOpened, edit, showPaused } from "./editor.js";
 import { filterCode } from "./highlight.js";
 import { searchQuery } from "./labels.js";
 import { watch } from "./notifications.js";
@@ -43,7 +43,11 @@ async function turnTo(pages) {
 export async function loadSubscriptions() {
   const signal = nextLoad();
   try {
-    const page = await fetchPage(signal);
+    let page = await fetchPage(signal);
+    while (!page.subscriptions.length && cursors.length) { // the last page's subscriptions have been deleted
+      cursors = cursors.slice(0, -1);
+      page = await fetchPage(signal);
+    }
     nextCursor = page.next;
     updateList(list, page.subscriptions, ({ activity, ...fields }) => JSON.stringify(fields), entry);
     page.subscriptions.forEach((one, at) => setText(list.children[at].querySelector(".notes"), notes(one)));
@@ -51,6 +55,7 @@ export async function loadSubscriptions() {
     setDisabled(byId("previous"), cursors.length === 0);
     setDisabled(byId("next"), nextCursor === null);
     setNotice(byId("subscriptions-error"), null);
+    await checkOpened(page.subscriptions, signal);
   } catch (error) {
     if (!signal.aborted) setNotice(byId("subscriptions-error"), error.message);
   }
@@ -88,7 +93,7 @@ function entry(subscription) {
     "span.end.row",
     linkButton("Edit", `Edit ${id}`, () => edit(subscription)),
     linkButton("Watch", `Watch ${id}`, () => watch(id)),
-    linkButton(action, `${action} ${id}`, () => setPaused(subscription, !paused)),
+    linkButton(action, `${action} ${id}`, () => setPaused(subscription, !paused), `Pause ${id}`),
     linkButton("Delete", `Delete ${id}`, () => remove(subscription)),
   );
   const pills = Object.entries(labels).map((pair) => element("span.pill", pair.join("=")));
@@ -103,13 +108,13 @@ function entry(subscription) {
   );
 }
 
-function remove(subscription) {
-  if (confirm(`Delete the subscription ${subscription.id}?`)) change("DELETE", subscription, "delete");
+async function remove(subscription) {
+  if (confirm(`Delete the subscription ${subscription.id}?`)) await change("DELETE", subscription, "delete");
 }
 
 function setPaused(subscription, paused) {
   const onDone = ({ etag }) => showPaused(subscription, { ...subscription, paused, etag });
-  change("PATCH", subscription, paused ? "pause" : "resume", { paused }, onDone);
+  return change("PATCH", subscription, paused ? "pause" : "resume", { paused }, onDone);
 }
 
 /** Change the version that is listed, and show the outcome. The verb ends in "e". */

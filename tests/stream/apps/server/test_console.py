@@ -5,16 +5,13 @@ import re
 from contextlib import closing
 from datetime import UTC, datetime
 
-import pytest
 from playwright.sync_api import expect
 
-from tests.support.browser import chromium, needs_browser, signed_in_page
+from tests.support.browser import needs_browser, signed_in_page
 from tests.support.stream.command_line import CommandLine
-from tests.support.stream.indexing import Indexing
 from tests.support.stream.own_topics import settings_of_its_own
 from tests.support.stream.served import PATIENCE, served
 from tests.support.waiting import wait_for
-from tocsin import Client
 from tocsin.stream.apps.server import notification_routes
 from tocsin.stream.apps.server.wire import Error
 
@@ -39,89 +36,13 @@ LOWEST_CONTRAST = """() => {
 }"""
 
 
-class Console:
-    """A page, its job, and another client. It answers each question with the next of ``answers``."""
-
-    def __init__(self, page, job, client):
-        self.page, self.job, self.client = page, job, client
-        self.answers, self.questions = [], []
-        page.on("dialog", self._answer)
-
-    def _answer(self, dialog):
-        self.questions.append(dialog.message)
-        (dialog.accept if self.answers and self.answers.pop(0) else dialog.dismiss)()
-
-    def put(self, id_, text, **fields):
-        self.client.subscribe(id_, text, **fields)
-        self.job.catch_up()
-
-    def fill(self, **fields):
-        for name, text in fields.items():
-            self.page.fill(f"#{name}", text)
-
-    def search(self, box, text):
-        self.page.fill(box, text)
-        self.page.press(box, "Enter")
-
-    def press(self, action, id_):
-        self.search("#query", json.dumps(id_))
-        self.page.get_by_role("button", name=f"{action} {id_.strip()}", exact=True).first.click()
-
-    def settle(self, notice="#saved"):
-        """Let the job index until a notice has the outcome, and return that."""
-        outcome = self.page.locator(f"{notice}:is(.good, .warn, .bad):visible")
-        wait_for(lambda: self.job.catch_up() or outcome.count(), PATIENCE)
-        return outcome.inner_text()
-
-    def save(self, *answers, **fields):
-        self.answers += answers
-        self.fill(**fields)
-        self.page.click("#save")
-        return self.settle()
-
-    def notify(self, id_, count):
-        event = {"topic": "t", "partition": 0, "offset": 0, "key": "the-key", "time": "2026-01-01T00:00:00.000Z"}
-        values = [{"subscription": id_, "score": n, "rank": 1, "event": event, "labels": {}} for n in range(count)]
-        records = [{"value": json.dumps(value)} for value in values]
-        CommandLine(self.job.bootstrap).produce(self.job.topics.notifications, records)
-
-    def watch(self, id_):
-        self.search("#live-subscription", id_)
-        expect(self.page.locator("#live-state")).to_contain_text("live")
-
-
-@pytest.fixture(scope="module")
-def browser():
-    with chromium() as browser:
-        yield browser
-
-
-@pytest.fixture(scope="module")
-def job(broker, tmp_path_factory):
-    job = Indexing(broker.bootstrap_servers, tmp_path_factory.mktemp("console"), partitions=1)
-    job.start()
-    yield job
-    job.stop()
-
-
-@pytest.fixture
-def console(browser, job):
-    errors = []
-    with served(job.settings) as api, Client(settings=job.settings) as client, closing(signed_in_page(browser)) as page:
-        page.set_default_timeout(PATIENCE * 1000)
-        page.on("pageerror", errors.append)
-        page.goto(api.url)
-        yield Console(page, job, client)
-    assert errors == []
-
-
 def test_an_update_asks_before_it_undoes_a_change_or_a_removal(console):
     console.put("shared", "a = 1")
     console.press("Edit", "shared")
     console.put("shared", "a = 2", labels={"desk": "ops"}, paused=True)
     theirs = console.client.get("shared")
     assert "Nothing was saved" in console.save(False, priority="3")
-    assert "has changed since you opened it. It is paused" in console.questions.pop()
+    assert "paused: yes (yours: no)" in console.questions.pop()
     assert console.client.get("shared") == theirs
     assert "accepted" in console.save(True, priority="4")
     assert (console.client.get("shared").filter, len(console.questions)) == ("a = 1", 1)

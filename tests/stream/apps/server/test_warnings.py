@@ -36,7 +36,7 @@ def test_every_interface_gives_the_same_warning(broker, tmp_path):
 @needs_browser
 @pytest.mark.exhaustive
 @pytest.mark.filterwarnings("ignore::tocsin.AmbiguousQueryWarning")
-def test_the_console_shows_a_warning_in_the_preview_and_after_saving(broker, tmp_path):
+def test_the_console_shows_a_warning_in_the_preview_and_before_and_after_saving(broker, tmp_path):
     job = Indexing(broker.bootstrap_servers, tmp_path)
     job.start()
     with served(job.settings) as api, chromium() as browser:
@@ -46,6 +46,8 @@ def test_the_console_shows_a_warning_in_the_preview_and_after_saving(broker, tmp
         expect(page.locator("#preview .notice")).to_contain_text("no single time", timeout=PATIENCE * 1000)
         page.fill("#id", "night")
         page.get_by_role("button", name="Subscribe", exact=True).click()
+        expect(page.locator("#question")).to_contain_text("no single time", timeout=PATIENCE * 1000)
+        page.get_by_role("button", name="Subscribe anyway").click()
         wait_for(lambda: job.catch_up() or "accepted" in page.inner_text("#saved"), PATIENCE)
         assert "Warning: no single time" in page.inner_text("#saved")
     job.stop()
