@@ -20,11 +20,13 @@ import numpy as np
 from tocsin.index.engines.block.matching.chunks.translated_block import TranslatedBlock
 from tocsin.index.events.block_arrays import EVENTS, BlockArrays
 from tocsin.index.events.encoding import DOUBLE, INTEGER
+from tocsin.index.events.enum_numbers import has_numbers
 from tocsin.index.primitives.columns.byte_access import load_word
 from tocsin.index.primitives.jit.addresses import DONE
 from tocsin.index.primitives.jit.annotations import Bool, Float64s, Int, Int32s, Int64s, UInt8s, UInt32s
 from tocsin.index.primitives.jit.kernel import bundle, inlined, kernel
 from tocsin.index.primitives.text.spans import KIND_BYTES
+from tocsin.schemas.functions.enums import NUMBERS_MARK
 
 ACCEPT, REJECT = -1, -2
 
@@ -72,6 +74,7 @@ CHANGES, FOUND, _CLOCK = _STATE = range(3)
 """The indices of `ScanSpace.state`: the version to scan, the number of candidates, and that of all events so far."""
 
 _EVENT, _LOW, _HIGH = range(3)
+_MARK_BYTES = len(NUMBERS_MARK)
 
 
 @bundle
@@ -162,7 +165,7 @@ def _note_plain(tail: Requirements, block: BlockArrays, event: Int, space: ScanS
         if block.term_attribute[term] != attribute:
             attribute = block.term_attribute[term]
             text = block.names[block.name_offsets[attribute] + KIND_BYTES : block.name_offsets[attribute + 1]]
-            name = _code_of(text)
+            name = _code_of(text[_MARK_BYTES:] if has_numbers(block, attribute) else text)
             steps += len(text)
         steps += _note_value(tail, name, block.keys[block.key_offsets[term] : block.key_offsets[term + 1]], space)
     return steps
