@@ -26,8 +26,15 @@ def merge_enum_numbers(block: EventBlock) -> EventBlock:
         return block
     field = np.array([block.attribute_place[name.removeprefix(NUMBERS_MARK)] for name in block.attributes], np.int32)
     attribute = field[block.term_attribute]
-    order = np.lexsort((attribute[block.term], block.entry_event))
-    columns = block.offsets, block.term[order], block.weight[order], block.top, block.time
+    first: dict[tuple[int, bytes], int] = {}  # a field can have a number both as a value and as that of an enum
+    term = np.arange(len(attribute), dtype=np.int32)
+    for own in np.flatnonzero(np.isin(attribute, field[field != np.arange(len(field))]) & ~block.is_text).tolist():
+        term[own] = first.setdefault((attribute.item(own), block.keys[own]), own)
+    term = term[block.term]
+    order = np.lexsort((term, attribute[term], block.entry_event))
+    order = order[(np.diff(block.entry_event[order], prepend=-1) != 0) | (np.diff(term[order], prepend=-1) != 0)]
+    offsets = np.searchsorted(block.entry_event[order], np.arange(block.size + 1))
+    columns = offsets, term[order], block.weight[order], block.top, block.time
     return EventBlock(block.attributes, block.values, attribute, *columns, events=block.events, sources=block.sources)
 
 

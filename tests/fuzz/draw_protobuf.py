@@ -80,7 +80,7 @@ class ProtobufFile:
         rng = self._rng
         if rng.random() < 0.35:
             return {"type": Field.TYPE_MESSAGE, "type_name": rng.choice(rng.choice((STANDARD, tuple(OWN.values()))))}
-        type_ = rng.choice(SCALARS)
+        type_ = Field.TYPE_ENUM if rng.random() < 0.1 else rng.choice(SCALARS)
         enum = rng.choice((".p.E", ".p.E", ".google.protobuf.NullValue"))
         return {"type": type_, "type_name": enum} if type_ == Field.TYPE_ENUM else {"type": type_}
 

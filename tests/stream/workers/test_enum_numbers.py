@@ -12,6 +12,7 @@ from tests.support.seeds import seeds
 from tests.support.stream.binary_decodings import descriptor_set, event_of
 from tests.support.stream.worker_records import batch_of
 from tests.support.stream.worker_tasks import run, task_for
+from tocsin.index.alerts.keys import read_key
 from tocsin.index.engines.block.engine import BlockEngine
 from tocsin.index.tools.attribute_problems import find_attribute_problems
 from tocsin.index.tools.explain.evidence import evidence
@@ -169,6 +170,11 @@ def test_random_filters_and_messages_give_the_matches_and_scores_of_the_oracle(s
     rng = random.Random(seed)
     for filters, events in ((1, 9), (3, 1), (8, 20), (90, 1), (90, 30)):
         compare([draw_filter(rng) for _ in range(filters)], [draw_line(rng) for _ in range(events)])
+
+
+def test_an_alert_key_has_only_the_names():
+    block = decode(opened(BlockEngine(), numbered([parse_filter("level >= 17 and seen > 0")])), [encode(LINE)]).block
+    assert read_key(block, ["level", "seen"]) == (b'{"level":["ERROR"],"seen":["INFO","WARN"]}', [1, 2])
 
 
 def test_a_body_has_only_the_names(tmp_path):

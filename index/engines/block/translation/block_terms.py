@@ -83,13 +83,17 @@ def mark_enum_numbers(block: BlockArrays, translated: TranslatedBlock) -> None:
 def add_entries(scratch: TranslationScratch, block: BlockArrays, event: Int, translated: TranslatedBlock) -> Bool:
     """Log an event's values and their variants. Equal variants of several values keep only the largest weight."""
     first = translated.size[ENTRIES]
+    may_repeat = translated.has_enum_numbers[0]  # a field can have a number both as a value and as that of an enum
     for entry in range(block.offsets[event], block.offsets[event + 1]):
         term, weight = block.term[entry], block.weight[entry]
         if translated.attribute[term] < 0:
             continue
         if not reserve(translated, ENTRIES, 1 + translated.first_variant[term + 1] - translated.first_variant[term]):
             return False
-        log_entry(event, term, weight, translated)
+        if may_repeat:
+            log_derived(event, term, weight, first, scratch.row_entry, translated)
+        else:
+            log_entry(event, term, weight, translated)
         for variant in range(translated.first_variant[term], translated.first_variant[term + 1]):
             log_derived(event, variant, weight, first, scratch.row_entry, translated)
     return True
