@@ -112,15 +112,15 @@ async def watch(client: Client, user: User, product: Name, limit: Price) -> tocs
     policy: tocsin.AlertPolicy = {
         "per": "shop",
         "on_change": True,
-        "until": tocsin.bind_filter("price > :limit", limit=limit),
+        "until": t"price > {limit}",
         "resolved": True,
         "epoch": str(limit),  # a new limit starts afresh; otherwise a shop that was cheap would not notify again
     }
     return await client.subscribe(
         f"{PREFIX}{user}/{product}",
-        tocsin.bind_filter("price <= :limit", limit=limit),
+        t"price <= {limit}",
         # Other products neither match nor end a run. A bound value stays a value, whatever quotes it contains.
-        scope=tocsin.bind_filter("product = :product and shop exists", product=product),
+        scope=t"product = {product} and shop exists",
         labels={"user": user, "product": product, "limit": format_price(limit)},
         alert=policy,
         wait=True,
