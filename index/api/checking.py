@@ -6,6 +6,7 @@ from typing import Any
 import msgspec
 
 from tocsin.index.api import conversion
+from tocsin.index.api.arguments import check_limits
 from tocsin.index.api.conversion import EventInput, FilterText
 from tocsin.index.api.results import Subscription
 from tocsin.index.api.tables import Table, iterate_rows
@@ -50,16 +51,19 @@ class CheckResult(msgspec.Struct, JsonResult, frozen=True):
     fields
         The full names of the event fields that the filter, the scope and the alert policy read, in this order.
     cost
-        The cost of the filter, the scope and ``until`` together, in the unit of ``limits.cost``.
+        The cost of the filter, the scope and ``until`` together. ``limits.cost`` bounds each of the three.
     warnings
         The likely mistakes.
+    events
+        The number of sample events within the scope.
     problems
-        The fields that no sample event has, or whose values have another type than the subscription tests.
+        The fields that none of these events has, or whose values have another type than the subscription tests.
     """
 
     fields: tuple[str, ...]
     cost: float
     warnings: tuple[CheckWarning, ...]
+    events: int
     problems: tuple[AttributeProblem, ...]
 
 
@@ -93,6 +97,7 @@ def check(
     >>> result.problems[0].message
     'no event has data.ammount; did you mean data.amount?'
     """
+    check_limits(limits)
     body = conversion.to_pair(subscription)[1] if isinstance(subscription, Subscription) else subscription
     record, mistakes = review_subscription("check", conversion.to_body_text(body), limits)
     return summarise_check(record, mistakes, _read_events(events))
@@ -115,6 +120,7 @@ def summarise_check(
         fields=tuple(dict.fromkeys(fields)),
         cost=sum(map(_cost_of, trees)),
         warnings=tuple(CheckWarning(one.code, str(one), one.path) for one in drop_refuted(mistakes, visible)),
+        events=len(visible),
         problems=tuple(problems),
     )
 

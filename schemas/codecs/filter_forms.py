@@ -42,6 +42,8 @@ def parse_filter(filter: str | Template, *, mode: Mode = "all", limits: Limits =
     if not isinstance(text, str):
         raise TypeError(f"a filter must be a str or a template string, not {type(text).__name__}")
     require_whole_characters(text)
+    if not isinstance(limits, Limits):
+        raise TypeError(f"limits must be a tocsin.Limits, not {type(limits).__name__}")
     members = SubscriptionFields(filter=text, mode=mode, threshold=1.0 if mode == "threshold" else None)
     tree = to_subscription("", members, None, limits).expression
     found: dict[str, Any] = parse(encode_expression(tree), "subscription", max_json_depth(limits))
@@ -71,7 +73,11 @@ def format_filter(expression: Expression | Mapping[str, Any]) -> str:
     'amount > 5'
     """
     if isinstance(expression, Mapping):
-        expression = expression_of(dict(expression), "$.expression")
+        try:
+            expression = expression_of(dict(expression), "$.expression")
+        except UnicodeEncodeError as error:
+            require_whole_characters(error.object)
+            raise
     elif not isinstance(expression, Expression):
         raise TypeError(f"a tree must be a mapping, not {type(expression).__name__}; decode JSON text with json.loads")
     return printer.format_filter(expression)

@@ -15,7 +15,8 @@ from msgspec.structs import replace
 from tocsin.schemas.codecs.json_codec import decode_subscription, encode_subscription
 from tocsin.schemas.codecs.wire_subscription import until_subscription
 from tocsin.schemas.errors import ValidationError
-from tocsin.schemas.filters.dots import without_dot_flags
+from tocsin.schemas.filters.dots import to_stored_text, without_dot_flags
+from tocsin.schemas.filters.leaf_printer import format_tree
 from tocsin.schemas.limits import DEFAULT_LIMITS, LIMIT_CODES, MAX_DEPTH, MAX_LEAVES, NO_LIMITS, Limits
 from tocsin.schemas.records import Subscription
 from tocsin.schemas.validation.cost import CostMeter
@@ -61,6 +62,9 @@ def read_repeat(accepted: Subscription | None, value: bytes) -> Subscription | N
 def _content(subscription: Subscription) -> bytes:
     """Return what a repeat must keep. Comparing trees instead would be recursive, and would take true for 1."""
     labels = dict(sorted(subscription.labels.items()))
+    if subscription.alert is not None and (until := until_subscription(subscription)) is not None:
+        policy = replace(subscription.alert, until=to_stored_text(format_tree(until.expression)))
+        subscription = replace(subscription, alert=policy)
     return without_dot_flags(encode_subscription(replace(subscription, paused=False, labels=labels)))
 
 

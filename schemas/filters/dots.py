@@ -36,7 +36,7 @@ _TOKEN: Final = re.compile(
 )
 _find_operator = re.compile("matches", re.IGNORECASE).search
 
-_STORED_FLAG: Final = re.compile(rb"""("pattern":"|(?i:matches) *+')\(\?s\)""")
+_STORED_FLAG: Final = re.compile(rb"""("pattern":"|(?i:matches) *+')\(\?-?s\)""")
 
 
 def read_pattern(written: str) -> str:
@@ -67,11 +67,11 @@ def from_stored_text(text: str) -> str:
 
 
 def without_dot_flags(encoded: bytes) -> bytes:
-    """Return the JSON of a tree or a stored subscription without the ``(?s)`` before its patterns.
+    """Return the JSON of a tree or a stored subscription without the ``(?s)`` or ``(?-s)`` before its patterns.
 
     That is the same for a text as this release reads it, and as release 0.10.0 did.
     """
-    return _STORED_FLAG.sub(rb"\1", encoded) if b"(?s)" in encoded else encoded
+    return _STORED_FLAG.sub(rb"\1", encoded) if b"s)" in encoded else encoded
 
 
 def _respell(text: str, convert: Callable[[str], str]) -> str:

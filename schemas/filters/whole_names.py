@@ -7,7 +7,7 @@ from tocsin.schemas.filters.leaf_printer import format_attribute
 from tocsin.schemas.filters.shapes import COMMENT, NAME, NUMBER, STRING
 
 _WORD: Final = r"[$@]{0,2}\w[\w$@]*+"
-_SUBSCRIPT: Final = rf"\.?\[(?:{NAME}|{STRING}|\*?)\]"
+_SUBSCRIPT: Final = rf"\.?\[(?:{NAME}|{STRING}|\*|[0-9]*+)\]"
 _PATH: Final = (
     rf"(?:(?P<root>[$@]?(?=\.(?![0-9]))|\$(?=\[))(?:\.(?:{_WORD}|{NAME})|{_SUBSCRIPT})|{_WORD}|{NAME})"
     rf"(?>\.(?:{NAME}|{STRING})|{_SUBSCRIPT}|(?:\.++|-++|\\?[./:-]){_WORD})*+"
@@ -15,7 +15,7 @@ _PATH: Final = (
 _TOKEN: Final = re.compile(rf"{STRING}|{COMMENT}|(?P<path>{_PATH})|(?:['\"`]|/\*)(?s:.*)")
 """A quote or a comment that is not closed takes the rest, so that a search takes linear time."""
 
-_PART: Final = re.compile(rf"\.?\[(?P<key>{NAME}|{STRING})\]|(?P<quoted>{NAME}|{STRING})|\.?\[\*?\]|\\")
+_PART: Final = re.compile(rf"\.?\[(?P<key>{NAME}|{STRING})\]|(?P<quoted>{NAME}|{STRING})|\.?\[(?:\*|[0-9]*+)\]|\\")
 _VALID: Final = re.compile(rf"{NAME}|{NUMBER}|[^\W\d]\w*+(?>\.\w++)*+")
 _OPERATOR: Final = re.compile(
     r"\s*+(?:[=<>]|!=|(?:not\s++)?(?:between|contains|ends|exists|glob|has|i?like|in|is|matches|starts|strong)\b)",
@@ -65,7 +65,7 @@ def _is_subject(found: re.Match[str]) -> bool:
 
 
 def _read_part(found: re.Match[str]) -> str:
-    """A subscript is a nested field. ``[]``, ``[*]`` and a backslash add nothing to a name."""
+    """A subscript is a nested field. ``[]``, ``[*]``, a position and a backslash add nothing to a name."""
     if (quoted := found["key"] or found["quoted"]) is None:
         return ""
     return "." * bool(found["key"]) + quoted[1:-1].replace(2 * quoted[0], quoted[0])

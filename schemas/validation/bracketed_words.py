@@ -15,12 +15,16 @@ _TAGS: Final = re.compile(
 )
 """Frequent in logs, so these are words even if they are short or in alphabetical order."""
 
-_ALPHABETS: Final = tuple(map(frozenset, ("aeiouy", "nsew", "acgtun", "ivxlcdm", "crudt", "diwefv", "qwerty", "wasd")))
-"""Classes that can be pronounced: vowels, directions, bases, numerals, operations, initials of levels, and keys."""
+_ALPHABETS: Final = tuple(
+    map(frozenset, ("aeiouy", "nsew", "acgtun", "ivxlcdm", "crudt", "diwefv", "qwerty", "wasd", "lrud", "xyzw"))
+)
+"""Classes that can be pronounced: vowels, directions, bases, numerals, operations, initials of levels, keys
+and axes."""
 
 _SYLLABLES: Final = re.compile(
     r"(?:s?[^aeiouy][hlrw]?|[cpt]hr|s[^aeiouy])?[aeiouy]++(?:[^aeiouy]{1,4}+[aeiouy]++)*+(?:[^aeiouy]{0,2}[hstx]?)"
 )
+_WEEK: Final = "mtwtfss"
 _DOUBLED: Final = re.compile(r"(.)\1")
 
 
@@ -44,6 +48,8 @@ def _is_word(run: str, stands_apart: bool) -> bool:
     letters = run.lower()
     can_be_spoken = _SYLLABLES.fullmatch(letters) is not None
     has_repeats = len(set(letters)) < len(letters) if can_be_spoken else _DOUBLED.search(letters) is not None
+    if letters == _WEEK[: len(letters)] and len(letters) > 4:
+        return False
     if has_repeats and len(set(run)) < len(run) and len(set(letters)) > 1:
         return True
     if _TAGS.fullmatch(letters):

@@ -157,7 +157,7 @@ def _order_of_amounts(leaf: Range, bounds: Mapping[str, str]) -> Misreading | No
 def _not_empty(leaf: NotIn) -> Misreading | None:
     """An element is always present, and ``* != ''`` asks that no field is empty."""
     reads_all_fields = any(call.function == FIELDS for _, calls in chains_of(leaf.attribute) for call in calls)
-    if leaf.strong or leaf.attribute == "@" or reads_all_fields:
+    if leaf.strong or subject_name(leaf) == "@" or reads_all_fields:
         return None
     meant = NotIn(leaf.attribute, leaf.values, strong=True)
     return Misreading("also holds if the attribute is absent", "require a value", meant)

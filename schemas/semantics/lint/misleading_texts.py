@@ -4,14 +4,15 @@ import re
 from collections.abc import Iterator, Sequence
 from typing import Final
 
-from tocsin.schemas.expression import Leaf, NotIn
+from tocsin.schemas.expression import Expression, Leaf, Not, NotIn
 from tocsin.schemas.filters.leaf_printer import format_attribute, format_leaf
 from tocsin.schemas.filters.shapes import COMMENT, NAME, STRING, remove_comments
 from tocsin.schemas.filters.text_order import describe_misreading
 from tocsin.schemas.filters.whole_names import unquote_name
-from tocsin.schemas.predicates import chains_of, inputs_of, names_of
+from tocsin.schemas.predicates import chains_of, conditions_of, inputs_of, iterate_leaves, names_of
 from tocsin.schemas.semantics.lint.leaves import SignedLeaf, guarded_names
 from tocsin.schemas.semantics.lint.value_types import describe_types
+from tocsin.schemas.semantics.logic.flat_tree import flat_tree
 from tocsin.schemas.validation.misreadings import find_misreading, subject_name
 from tocsin.schemas.validation.rejections import Rejection
 
@@ -38,7 +39,7 @@ _DOMAIN: Final = re.compile(r"(?:\.(?:com|org|edu|gov)|(?:kubernetes|k8s)\.io)\Z
 
 
 def find_misleading_leaves(
-    text: str, suspects: Sequence[SignedLeaf], leaves: Sequence[SignedLeaf]
+    text: str, expression: Expression, suspects: Sequence[SignedLeaf], leaves: Sequence[SignedLeaf]
 ) -> Iterator[Rejection]:
     """Yield a `Rejection` for each misleading leaf whose name the text never has in parentheses."""
     found = [
@@ -50,12 +51,14 @@ def find_misleading_leaves(
         return
     confirmed = _confirmed_names(text)
     guarded = guarded_names(leaves)
+    denied = _denied_leaves(expression)
     for leaf, misreading in found:
         if subject_name(leaf) in confirmed or (type(leaf) is NotIn and guarded.issuperset(names_of(leaf))):
             continue
+        sign = "not " * (id(leaf) in denied)  # in "a not glob …", a proposal replaces the negation too
         yield Rejection(
-            f"{format_leaf(leaf):.200} {describe_misreading(misreading)}; to keep its meaning, put the name in "
-            f"parentheses, as in {format_leaf(leaf, is_confirmed=True):.400}",
+            f"{sign}{format_leaf(leaf):.200} {describe_misreading(misreading, sign)}; to keep its meaning, put the "
+            f"name in parentheses, as in {sign}{format_leaf(leaf, is_confirmed=True):.400}",
             _CODE,
         )
 
@@ -79,6 +82,12 @@ def find_unquoted_names(text: str, suspects: Sequence[SignedLeaf]) -> Iterator[R
             yield Rejection(
                 f"{message}; to keep its meaning, add spaces, as in {left:.200} / {found['right']:.200}", _CODE
             )
+
+
+def _denied_leaves(expression: Expression) -> set[int]:
+    """Return the identities of the nodes that stand directly under a NOT."""
+    trees = [expression, *(tree for leaf in iterate_leaves(expression) for tree in conditions_of(leaf))]
+    return {id(node.arg) for tree in trees for node in flat_tree(tree).nodes if type(node) is Not}
 
 
 def _has_arithmetic(leaf: Leaf) -> bool:

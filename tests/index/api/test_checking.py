@@ -96,6 +96,7 @@ def test_events_outside_the_scope_affect_nothing():
     own, foreign = {"tenant": "a"}, {"tenant": "b", "secret": 1, "items": {"0": {"sku": "k"}}}
     assert check(record, events=[own, foreign]) == check(record, events=[own])
     assert check(record, events=[own]).warnings
+    assert [check(record, events=some).events for some in ([own, foreign], [foreign])] == [1, 0]
     assert not check(record, events=[foreign | own]).warnings
 
 

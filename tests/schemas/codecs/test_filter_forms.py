@@ -54,6 +54,7 @@ def test_the_mode_decides_where_a_weight_may_stand(mode):
         ({"op": "and", "args": [{"op": "inn", "attribute": "a"}]}, "operator.unknown", "$.expression.args[0]"),
         ({"op": "in", "attribute": "a", "values": []}, "value.empty_list", "$.expression.values"),
         ({"op": "range", "attribute": "a", "gt": float("nan")}, "value.not_finite", "$.expression.gt"),
+        ({"op": "exists", "attribute": "\ud800"}, "subscription.utf8", ""),
         ({"op": "exists", "attribute": 5}, "subscription.type", "$.expression.attribute"),
     ],
 )

@@ -55,7 +55,8 @@ def test_every_pattern_of_a_tree_survives_filter_text_and_the_stored_form():
         record = {"filter": "b = 1", "scope": text, "alert": RUN | {"until": text}}
         written = decode_subscription("s", json.dumps(record).encode())
         stored = json.loads(encode_subscription(written))
-        assert stored["scope"] == stored["alert"]["until"] == "a matches '" + pattern.replace("'", "''") + "'"
+        assert stored["scope"] == stored["alert"]["until"]
+        assert stored["scope"].endswith(" matches '" + pattern.replace("'", "''") + "'")
         assert decode_subscription("s", json.dumps(stored).encode()) == written
 
 
@@ -68,6 +69,7 @@ def test_every_pattern_of_a_tree_survives_filter_text_and_the_stored_form():
         ({"filter": "true", "scope": "log matches '.*timeout.*'"}, True),
         ({"expression": {"op": "matches", "attribute": "log", "pattern": ".*timeout.*"}}, False),
         ({"expression": parse_filter("true"), "scope": "log matches '.*timeout.*'"}, False),
+        ({"expression": parse_filter("true"), "scope": t"log matches '.*' {'timeout'} '.*'"}, True),
         ({"expression": parse_filter("true"), "scope": "log matches '(?s).*timeout.*'"}, True),
     ],
 )

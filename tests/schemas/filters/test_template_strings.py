@@ -84,3 +84,12 @@ def test_every_writer_takes_a_template_for_the_filter_the_scope_and_until():
                 assert owner.get("s").filter == text
     assert tocsin.parse_filter(template) == tocsin.parse_filter(text)
     assert tocsin.check(record).fields == ("city",)
+
+
+def test_an_unsuitable_value_spoils_only_its_own_subscription():
+    matcher, rejected = Matcher(), []
+    with MemoryClient() as client:
+        for write in (matcher.add_many, client.subscribe_many):
+            write({"null": t"a = {None}", "good": t"a = {1}"}, on_error=lambda id_, _: rejected.append(id_))
+        assert matcher.subscriptions() == list(client.subscriptions()) == [Subscription("good", "a = 1")]
+    assert rejected == ["null", "null"]

@@ -13,6 +13,7 @@ from tests.support.stream.indexing import follower_of, instances
 from tocsin import Client, Matcher
 from tocsin.index.tools.live import live_addresses, open_version, read_subscriptions
 from tocsin.schemas.codecs.json_codec import decode_subscription
+from tocsin.stream.apps.rules import plan
 from tocsin.stream.records.entries import decode_entry
 from tocsin.testing import MemoryClient
 
@@ -49,11 +50,18 @@ def test_a_saved_matcher_keeps_its_meaning_and_its_runs(matcher):
     assert_earlier_meaning(matcher)
 
 
-@pytest.mark.parametrize("form", ["export", "listing"])
-def test_what_is_read_from_a_matcher_can_be_written_back(matcher, form, tmp_path):
-    matcher.add_many(EXPORT if form == "export" else matcher.subscriptions())
+def test_an_export_can_be_written_back(matcher, tmp_path):
+    matcher.add_many(EXPORT)
     matcher.save(tmp_path / "again")
     assert stored(tmp_path / "again") == ACCEPTED
+    assert_earlier_meaning(matcher)
+
+
+def test_a_listing_can_be_written_back_and_edited(matcher):
+    listed = matcher.subscriptions()
+    matcher.add_many(listed)
+    assert matcher.subscriptions() == listed
+    matcher.add_many(msgspec.structs.replace(one, priority=1) for one in listed if one.id in RECORDS)
     assert_earlier_meaning(matcher)
 
 
@@ -75,7 +83,16 @@ def test_the_original_texts_are_read_anew_and_keep_their_runs(matcher):
     assert [one.id for one in matcher.notify([OVERLOAD], [LATER])[0]] == ["dot"]
     calm = OVERLOAD | {"load": 5, "log": "app\ncalm"}
     resolved = [one.id for one in matcher.notify([calm], [LATER])[0] if one.status == "resolved" and not one.reason]
-    assert sorted(resolved) == WITH_RUNS
+    assert sorted(resolved) == [id_ for id_ in WITH_RUNS if id_ != "scope-no-flag"]
+    assert [one.id for one in matcher.firing()] == ["scope-no-flag"]
+
+
+def test_a_plan_of_the_original_rules_announces_no_reset(matcher):
+    before = matcher.subscriptions()
+    matcher.add_many(WRITTEN)
+    changes = list(map(plan._compare, before, matcher.subscriptions()))
+    assert any("scope" in change.fields for change in changes)
+    assert not any(change.resets_state for change in changes)
 
 
 @pytest.mark.parametrize("is_omitted", [False, True])

@@ -30,6 +30,7 @@ RECORDS = {
     "dot": {"filter": "log matches '.*timeout.*'"},
     "scope-dot": {"filter": "load > 90", "scope": "log matches 'app.*'", "alert": RUN},
     "scope-flag": {"filter": "load > 90", "scope": "log matches '(?s)app.*'", "alert": RUN},
+    "scope-no-flag": {"filter": "load > 90", "scope": "log matches '(?-s)app.*'", "alert": RUN},
     "scope-mistake": {"filter": "load > 90", "scope": "level >= 'error' and log matches '.+'", "alert": RUN},
     "until-dot": {"filter": "load > 90", "alert": RUN | {"until": "log matches '.*calm.*'"}},
     "until-mistake": {"filter": "load > 90", "alert": RUN | {"until": "note != '' and log matches '.*calm'"}},

@@ -10,7 +10,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from tests.support.schemas.sigma import rule, text_of
-from tocsin import ValidationError, format_filter, from_bool_query, from_event_pattern, from_sigma
+from tocsin import ValidationError, check, format_filter, from_bool_query, from_event_pattern, from_sigma
 from tocsin.schemas.codecs.json_codec import decode_subscription, encode_subscription
 from tocsin.schemas.codecs.json_event import decode_event
 from tocsin.schemas.filters.leaf_printer import format_attribute
@@ -343,3 +343,34 @@ def test_a_sigma_rule_passes_as_it_is_converted(text):
     for record in records.values():
         said(record)
         assert_accepted_as_tree_and_text(parse_filter(record["filter"]))
+
+
+@pytest.mark.parametrize(
+    ("text", "meant", "literal"),
+    [
+        ("log not matches '^DEBUG'", "not log starts with 'DEBUG'", "not (log) matches '^DEBUG'"),
+        ("any a where (b not glob '*[main]*')", r"not b glob '*\[main\]*'", "not (b) glob '*[main]*'"),
+        ("not (a = 1 or log matches '^DEBUG')", "log starts with 'DEBUG'", "(log) matches '^DEBUG'"),
+    ],
+)
+def test_the_proposals_keep_the_negation_of_their_predicate(text, meant, literal):
+    with pytest.raises(ValidationError) as raised:
+        check(text)
+    assert f"as in {meant};" in raised.value.message
+    assert raised.value.message.endswith(f"as in {literal}")
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        *("a glob '*[xyzw]'", "a glob '*[LRUD]*'", "a glob '[MTWTFSS]*'", "any a where (lower(@) != '')"),
+        *("level within ('ERROR') and level >= 17", "level equals ('ERROR') and level = 17"),  # an enum has both
+    ],
+)
+def test_these_filters_can_be_meant(text):
+    assert check(text).warnings == ()
+
+
+def test_a_path_with_a_position_is_proposed_whole():
+    with pytest.raises(ValidationError, match=r"items\.sku"):
+        check(".items[0].sku = 'x'")

@@ -20,6 +20,9 @@ def test_every_interface_gives_the_same_warning(broker, tmp_path):
         (message,) = api("PUT", "/api/subscriptions/s?wait=false", {"filter": NIGHT}).body["warnings"]
         assert "no single time" in message
         assert api("POST", "/api/preview", {"filter": NIGHT}).body["warnings"] == [message]
+        checked = api("POST", "/api/check", {"filter": NIGHT}).body
+        assert checked["fields"] == ["at"]
+        assert checked["warnings"] == [{"code": "filter.constant", "message": message, "path": "$.filter"}]
         assert "warnings" not in api("PUT", "/api/subscriptions/s?wait=false", {"filter": "a = 1"}).body
         for add in (client.subscribe, matcher.add):
             with pytest.warns(AmbiguousQueryWarning) as caught:
