@@ -98,7 +98,7 @@ async def _client_of(request: Request) -> Any:
 
 Client = Annotated[tocsin.AsyncClient, Depends(_client_of)]
 # A name in any script. It has no slash, so no user can form another's ids.
-User = Annotated[str, PathPart(pattern=r"^[\p{L}\p{N}_][\p{L}\p{M}\p{N}_ .'\u2019-]{0,29}$")]
+User = Annotated[str, PathPart(pattern=r"^[\p{L}\p{N}_][\p{L}\p{M}\p{N}_\p{Zs}.'\u2019\u200c\u30fb-]{0,29}$")]
 Name = Annotated[str, Body(min_length=1, max_length=50)]
 Price = Annotated[float, Body(ge=0, le=1e9)]
 

@@ -156,7 +156,13 @@ def test_a_user_watches_a_product_and_gets_an_alert_in_the_browser(url):
         expect(alerts).to_have_count(0)
         expect(page.locator("#error")).to_be_empty()
 
-        for name in ("Mary-Ann O'Brien", "李", "अनिल", "Jose\N{COMBINING ACUTE ACCENT} "):
+        for name in (
+            "Mary-Ann O'Brien",
+            "山田\u3000太郎",
+            "ジョン\u30fbスミス",
+            "अनिल",
+            "Jose\N{COMBINING ACUTE ACCENT} ",
+        ):
             page.fill("#user", name)
             submit("#watch", product="mug1", limit="1")
             expect(alerts).to_have_count(1)

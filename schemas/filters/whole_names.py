@@ -7,7 +7,7 @@ from tocsin.schemas.filters.leaf_printer import format_attribute
 from tocsin.schemas.filters.shapes import COMMENT, NAME, NUMBER, STRING
 
 _WORD: Final = r"[$@]{0,2}\w[\w$@]*+"
-_SUBSCRIPT: Final = rf"\.?\[(?:{NAME}|{STRING}|\*|[0-9]*+)\]"
+_SUBSCRIPT: Final = rf"\.?\[(?:{NAME}|{STRING}|\*?|[0-9]++(?=\][.\[]))\]"
 _PATH: Final = (
     rf"(?:(?P<root>[$@]?(?=\.(?![0-9]))|\$(?=\[))(?:\.(?:{_WORD}|{NAME})|{_SUBSCRIPT})|{_WORD}|{NAME})"
     rf"(?>\.(?:{NAME}|{STRING})|{_SUBSCRIPT}|(?:\.++|-++|\\?[./:-]){_WORD})*+"

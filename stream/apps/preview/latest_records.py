@@ -1,6 +1,7 @@
 """Finds the latest records of several partitions, however unevenly the records are spread over them."""
 
 import heapq
+import math
 from collections import Counter
 from collections.abc import Callable, Iterable
 from typing import NamedTuple
@@ -27,11 +28,13 @@ class LatestRecords(NamedTuple):
     is_all: bool
 
 
-def read_latest(read: Callable[[Ranges], Iterable[Message]], retained: Ranges, size: int) -> LatestRecords:
+def read_latest(
+    read: Callable[[Ranges], Iterable[Message]], retained: Ranges, size: int, horizon: float = math.inf
+) -> LatestRecords:
     """Return ``size`` records if there are as many. ``read`` yields those in some ranges, in the order of offsets.
 
     Each partition gets as many places as it has timestamps among the ``size`` highest. It fills them with its last
-    records, so that a late event leaves no gap.
+    records, so that a late event leaves no gap. A timestamp beyond the ``horizon`` is wrong, and counts as none.
     """
     unread = dict(retained)
     found: dict[PartitionKey, list[Message]] = {key: [] for key in retained}
@@ -50,8 +53,10 @@ def read_latest(read: Callable[[Ranges], Iterable[Message]], retained: Ranges, s
         for record in read(ranges):
             older[partition_of(record)].append(record)
         found |= {key: records + found[key] for key, records in older.items()}
-        ranking = heapq.nlargest(size, _entries(found))
-        room = _find_room(ranking, {key: len(found[key]) for key in found if unread[key]}, size)
+        ranking = heapq.nlargest(size, _entries(found, horizon))
+        # No partition needs more than all places, even if its timestamps rise towards its beginning.
+        lengths = {key: len(own) for key, own in found.items() if unread[key] and len(own) < size + OVERLAP}
+        room = _find_room(ranking, lengths, size)
     counts = Counter(key for _, _, key in ranking)
     records = [record for key, count in counts.items() for record in found[key][-count:]]
     is_all = not any(unread.values()) and len(records) == sum(map(len, found.values()))
@@ -63,11 +68,12 @@ def partition_of(record: Message) -> PartitionKey:
     return record.topic() or "", record.partition() or 0
 
 
-def _entries(found: dict[PartitionKey, list[Message]]) -> Iterable[tuple[int, int, PartitionKey]]:
+def _entries(found: dict[PartitionKey, list[Message]], horizon: float) -> Iterable[tuple[int, int, PartitionKey]]:
     """Yield each record's timestamp, index from the end and partition. So partitions take turns at equal times."""
     for key, records in found.items():
         for index, record in enumerate(records, -len(records)):
-            yield record.timestamp()[1], index, key
+            timestamp = record.timestamp()[1]
+            yield timestamp if timestamp <= horizon else -1, index, key
 
 
 def _find_room(

@@ -77,6 +77,8 @@ def test_an_export_carries_everything_over_to_a_new_matcher_and_a_new_job(matche
 
 def test_the_original_texts_are_read_anew_and_keep_their_runs(matcher):
     with warnings.catch_warnings(record=True, action="always") as issued:
+        matcher.add_many({id_: record for id_, record in WRITTEN.items() if id_ != "scope-no-flag"})
+        matcher.firing()  # a scope with (?-s) needs the present digest, which any use gives the state
         matcher.add_many(WRITTEN)
     assert any("'kql'" in str(one.message) for one in issued)
     assert len(matcher) == len(WRITTEN)
@@ -90,7 +92,7 @@ def test_the_original_texts_are_read_anew_and_keep_their_runs(matcher):
 def test_a_plan_of_the_original_rules_announces_no_reset(matcher):
     before = matcher.subscriptions()
     matcher.add_many(WRITTEN)
-    changes = list(map(plan._compare, before, matcher.subscriptions()))
+    changes = list(map(plan._compare, before, matcher.subscriptions(), strict=True))
     assert any("scope" in change.fields for change in changes)
     assert not any(change.resets_state for change in changes)
 

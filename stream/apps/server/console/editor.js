@@ -166,15 +166,21 @@ async function save() {
   const form = opened;
   const id = readId();
   const fields = readFields();
-  const base = isUpdate() ? form.stored : null;
+  let base = isUpdate() ? form.stored : null;
   const wanted = condition();
   const dropsComments = hasComments();
   try {
-    // An update or a copy keeps the fields that the form cannot edit: the output topic and the validity period.
-    const options = { id, priority: Number(fields.priority), labels: parseLabels(fields.labels), paused: fields.paused };
-    const record = { ...form.stored, ...wanted, ...options };
+    const labels = parseLabels(fields.labels);
     const isNew = !base || !isSame(wanted, form.condition);
-    if (isNew && !(await confirmDoubts(id, wanted, base ? "Update" : "Subscribe"))) return;
+    const notes = isNew ? await confirmDoubts(id, wanted, base ? "Update" : "Subscribe") : [];
+    if (!notes) return;
+    if (base && form.stored !== base) {
+      // The list has paused or resumed it during the check.
+      base = form.stored;
+      fields.paused = Boolean(base.paused);
+    }
+    // An update or a copy keeps the fields that the form cannot edit: the output topic and the validity period.
+    const record = { ...form.stored, ...wanted, id, priority: Number(fields.priority), labels, paused: fields.paused };
     showOutcome("", `Waiting for the job to accept ${id}…`);
     const receipt = await saveSubscription(id, record, base);
     if (!receipt) return showOutcome("warn", "Nothing was saved. To see the stored version, press Edit in the list.");
@@ -182,7 +188,7 @@ async function save() {
     if (dropsComments) commented.add(id);
     else commented.delete(id);
     showStored();
-    const notes = (receipt.warnings ?? []).map((warning) => ` Warning: ${warning}.`);
+    notes.push(...(receipt.warnings ?? []).map((warning) => ` Warning: ${warning}.`));
     if (form === opened && hasDraft()) notes.push(" Your later changes are not saved.");
     showOutcome(notes.length ? "warn" : "good", `The job has accepted ${id}.${notes.join("")}`);
     byId("saved").classList.add("accepted");
@@ -192,17 +198,25 @@ async function save() {
   }
 }
 
-/** Return whether to save. If there is no preview, the write itself finds out whether the subscription is valid. */
+/** Return the notes for the outcome, or null not to save. Without a preview, the write finds out whether it is valid. */
 async function confirmDoubts(id, wanted, verb) {
   const focused = document.activeElement;
   const fields = readFields();
   showOutcome("", `Checking ${id} on the latest events…`);
   const report = await fetchPreview(wanted, AbortSignal.timeout(CHECK_MS)).catch(() => null);
-  if (!report?.doubts.length) return true;
+  if (!report) return [" It was not compared with events, because the preview failed."];
+  if (!report.doubts.length) {
+    const isUnchecked = wanted.scope && !report.events;
+    return isUnchecked ? [" It was not compared with events, because no recent event is in its scope."] : [];
+  }
+  if (!isSame(fields, readFields())) {
+    showOutcome("warn", `${id} was not saved, because the form changed while it was checked.`);
+    return null;
+  }
   setNotice(byId("saved"), null);
   const basis = report.events ? `The check used the latest ${formatCount(report.events, "event", "events")}. ` : "";
-  const isWaiting = focused === document.activeElement && isSame(fields, readFields()); // others keep typing
-  return ask(`${basis}Save ${id} anyway?`, report.doubts, `${verb} anyway`, isWaiting);
+  const isWaiting = focused === document.activeElement;
+  return (await ask(`${basis}Save ${id} anyway?`, report.doubts, `${verb} anyway`, isWaiting)) ? [] : null;
 }
 
 function clearOutcome() {

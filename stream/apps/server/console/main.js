@@ -39,7 +39,7 @@ async function loadNewDeadLetters() {
 for (const type of ["click", "keydown"]) {
   addEventListener(type, (event) => {
     const isRepeat = event.detail > 1 || (event.repeat && event.key === "Enter");
-    if (!isRepeat || !event.target.closest(type === "click" ? "button" : "button, input")) return;
+    if (!isRepeat || !event.target.closest(type === "click" ? "button:not(#previous, #next)" : "button, input")) return;
     event.preventDefault();
     event.stopPropagation();
   }, { capture: true });

@@ -117,7 +117,7 @@ def test_the_functions_of_filters_are_applied(text, fields):
     ("text", "value", "words"),
     [
         ("from_epoch_nanos(ts)", 7, r"unknown function.*from_epoch_millis\(name / 1000000\)"),
-        ("from_epoch_millis(ts / 0)", 7, "not valid as a function either"),
+        ("from_epoch_millis(ts / 0)", 7, "neither a name in the event nor valid"),
         ("from_epoch_millis(tz / 1000)", 7, r"has no 'tz', only \['ts'\]"),
         ("from_epoch_millis(ts)", 1777 * 10**15, r"no result.*from_epoch_millis\(ts / 1000000\)"),
         ("from_epoch_millis(ts)", "7", "needs to_number"),

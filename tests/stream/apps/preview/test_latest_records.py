@@ -23,9 +23,9 @@ class Topic:
         self.rounds = 0
         self.offsets_read = 0
 
-    def latest(self, size):
+    def latest(self, size, **options):
         retained = {("t", number): range(len(times)) for number, times in enumerate(self.partitions)}
-        return read_latest(self._read, retained, size)
+        return read_latest(self._read, retained, size, **options)
 
     def _read(self, ranges):
         self.rounds += 1
@@ -86,6 +86,17 @@ def test_a_late_event_neither_hides_its_partition_nor_leaves_a_gap(late):
     busy = [0 if offset == late else 1000 + offset for offset in range(100)]
     records = Topic(busy, range(100)).latest(20).records
     assert [(record.partition(), record.offset()) for record in records] == [(0, at) for at in range(80, 100)]
+
+
+def test_falling_timestamps_do_not_make_it_read_the_whole_topic():
+    topic = Topic(*[range(100_000, 0, -1)] * 3)
+    assert len(topic.latest(1000).records) == 1000
+    assert topic.offsets_read < 5000
+
+
+def test_a_clock_far_ahead_does_not_displace_the_other_partitions():
+    assert times_of(Topic([10**6] * 1200, range(5000)).latest(1000, horizon=10**4)) == list(range(4000, 5000))
+    assert len(Topic([10**6] * 1200).latest(1000, horizon=10**4).records) == 1000
 
 
 def test_the_command_and_the_api_give_the_share_of_the_latest_events(broker):

@@ -66,6 +66,33 @@ def test_a_field_that_no_recent_event_has_gets_a_question_beside_the_button(cons
         button(console, "Keep editing").click()
 
 
+def test_the_console_says_when_no_event_was_compared_and_asks_only_about_the_present_form(console):
+    page = console.page
+    outcome = console.save(id="quiet", filter="dep_dealy > 5", scope="t = 2")
+    assert outcome.endswith("It was not compared with events, because no recent event is in its scope.")
+
+    console.put("slow", "dep_delay > 45")
+    console.press("Edit", "slow")
+    console.fill(filter="dep_dealy > 46")
+    expect(page.locator("#preview")).to_contain_text("no event has dep_dealy")
+    held = []
+    page.route("**/api/preview", lambda route: held.append(route), times=1)
+    with page.expect_request("**/api/preview"):
+        page.click("#save")
+    console.fill(filter="dep_dealy > 47")
+    held[0].continue_()
+    expect(page.locator("#saved")).to_contain_text("was not saved, because the form changed")
+
+    page.click("#save")
+    expect(page.locator("#question")).to_be_visible()
+    console.press("Pause", "slow")
+    console.settle("#changed")
+    button(console, "Update anyway").click()
+    assert console.settle() == "The job has accepted slow."
+    assert console.questions == []
+    assert console.client.get("slow").paused
+
+
 def test_the_question_about_a_conflict_names_each_field_that_would_be_overwritten(console):
     console.put("both", "a = 1", labels={"x": "1", "y": "2"})
     console.press("Edit", "both")
