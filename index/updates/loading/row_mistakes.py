@@ -7,7 +7,7 @@ import numpy as np
 from tocsin.index.primitives.columns.byte_rows import ByteRows
 from tocsin.index.primitives.jit.annotations import Bools, Int64s
 from tocsin.index.segments.stored_subscriptions import StoredSubscriptions
-from tocsin.index.updates.loading.roles import Column
+from tocsin.index.updates.loading.roles import WEIGHT, Column
 from tocsin.index.updates.loading.stamping import Variable
 from tocsin.index.updates.loading.tracing import Template
 from tocsin.schemas.codecs.json_codec import decode_fields
@@ -51,5 +51,5 @@ def find_rejected_rows(
 def _suspect_columns(template: Template, variables: Sequence[Variable]) -> list[Column]:
     """Return all columns of each predicate that has a suspect one, because its values are judged together."""
     sites = [(template.sites[site], variable.values) for variable in variables for site in variable.sites]
-    groups = {site.group for site, values in sites if may_reject_values(site.owner, values)}
+    groups = {site.group for site, values in sites if site.role is not WEIGHT and may_reject_values(site.owner, values)}
     return [values for site, values in sites if site.group in groups]

@@ -65,7 +65,7 @@ def find_misleading_leaves(
 
 def find_unquoted_names(text: str, suspects: Sequence[SignedLeaf]) -> Iterator[Rejection]:
     """Yield a `Rejection` for each name that is read as a calculation, such as ``example.org/team`` or ``eth-0``."""
-    calculations = [leaf for leaf, _ in suspects if _has_arithmetic(leaf)]
+    calculations = [leaf for leaf, _ in suspects if has_arithmetic(leaf)] if "/" in text or "-" in text else []
     if not calculations:
         return
     mistyped = {subject_name(leaf) for leaf in calculations if describe_types(leaf)}
@@ -90,7 +90,8 @@ def _denied_leaves(expression: Expression) -> set[int]:
     return {id(node.arg) for tree in trees for node in flat_tree(tree).nodes if type(node) is Not}
 
 
-def _has_arithmetic(leaf: Leaf) -> bool:
+def has_arithmetic(leaf: Leaf) -> bool:
+    """Return whether a leaf divides or subtracts, which a name without its quotes also does."""
     chains = (calls for attribute in inputs_of(leaf).values() for _, calls in chains_of(attribute))
     return any(call.function in ("divide", "subtract") for calls in chains for call in calls)
 

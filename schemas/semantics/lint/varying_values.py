@@ -4,14 +4,20 @@ The values are plain by `tocsin.index.updates.loading.roles`, so none is empty, 
 """
 
 from collections.abc import Sequence
-from typing import Any
+from typing import Any, Final
 
 from tocsin.schemas.codecs.wire_subscription import SubscriptionFields
-from tocsin.schemas.expression import And, Derive, In, Range
+from tocsin.schemas.expression import FIELDS, And, Derive, In, Keywords, Range
+from tocsin.schemas.functions.stems import STEM
+from tocsin.schemas.predicates import chains_of
 from tocsin.schemas.records import Subscription
+from tocsin.schemas.semantics.lint.leaf_mistakes import review_leaf
 from tocsin.schemas.semantics.lint.patterns import is_topic_name, is_type_name, may_have_wildcard
 from tocsin.schemas.semantics.lint.sql_spellings import may_have_sql_spellings
 from tocsin.schemas.semantics.lint.witnesses import may_be_constant
+
+_SHORT_WORD: Final = 64
+"""No analyser divides this many ASCII letters and digits."""
 
 
 def may_change_warnings(
@@ -31,13 +37,29 @@ def may_change_warnings(
 
 
 def may_reject_values(leaf: Any, values: Sequence[Any]) -> bool:
-    """Return False only if none of these values, which all have one type, can get a valid leaf rejected."""
+    """Return False only if none of these values, which all have one type, can get an accepted leaf rejected."""
     call = getattr(leaf, "attribute", None)
     if type(call) is not Derive or type(leaf) is Range:  # a range that no result is in gets only a warning
         return False
-    if call.function == "lower" and type(call.of) is str and type(leaf) is In and isinstance(values[0], str):
-        return (text := "".join(values)) != text.lower()
-    return True
+    if isinstance(values[0], str):
+        return not _are_possible_texts(leaf, call, values)
+    # The results are a range of numbers or of integers, so its ends and one fraction decide.
+    probes = {min(values), max(values), next((value for value in values if value % 1), values[0])}
+    return any(review_leaf(In(call, (probe,))).has_rejection for probe in probes)
+
+
+def _are_possible_texts(leaf: Any, call: Derive, values: Sequence[str]) -> bool:
+    """Return True only if each function around the leaf's name leaves all these texts as they are."""
+    functions = {one.function for _, calls in chains_of(call) for one in calls} - {FIELDS}
+    if not functions or (functions == {STEM} and type(leaf) is Keywords):
+        return True
+    text = "".join(values)
+    if not text.isascii():
+        return functions == {"lower"} and type(leaf) is In and text == text.lower()
+    if functions <= {"upper", "unaccent"} and text == text.upper():
+        return not getattr(leaf, "ignore_case", False)
+    are_words = text.isalnum() and max(map(len, values)) <= _SHORT_WORD
+    return text == text.lower() and functions <= {"lower", "unaccent", *(("words", STEM) if are_words else ())}
 
 
 def _may_warn_of_values(leaf: Any, values: Sequence[Any]) -> bool:
