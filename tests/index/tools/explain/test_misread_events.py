@@ -26,10 +26,10 @@ def explained(body, event):
 @pytest.mark.parametrize(
     ("body", "event", "hint"),
     [
-        ("a matches '.*full.*'", {"a": "failed\ndisk full\n"}, "start the pattern with (?s)"),
-        ("lower(a) not matches '(?i).*error.*'", {"a": ["", "7\nError"]}, "start the pattern with (?s)"),
+        ("a matches '(?-s).*full.*'", {"a": "failed\ndisk full\n"}, "remove (?-s)"),
+        ("lower(a) not matches '(?-s)(?i).*error.*'", {"a": ["", "7\nError"]}, "remove (?-s)"),
         ("a matches 'ok'", {"a": "ok\r\n"}, "matches one line"),
-        ("any a where (b matches 'x.*')", {"a": [{"b": "x\ny"}]}, "(?s)"),
+        ("any a where (b matches '(?-s)x.*')", {"a": [{"b": "x\ny"}]}, "(?-s)"),
         ("length(a) >= 1", {"a": ["x", "y"]}, "length counts the characters"),
         ("length(a.b) - 1 > 5", {"a": {"b": []}}, "a.b is an array"),
         ("a.0.b = 1", {"a": [{"b": 1}]}, "no positions; a.b tests all"),
@@ -67,10 +67,10 @@ def test_there_is_no_hint_without_such_a_cause(text, value):
 
 def test_check_and_preview_show_hints():
     event = json.dumps({"log": "a\nb", "body": '{"n": 1}'})
-    text = "log matches '.*b' and body.n = 1"
+    text = "log matches '(?-s).*b' and body.n = 1"
     assert in_process("check", text, "-", "--explain", stdin=event).stdout.count("  hint: ") == 2
     misread, absent = find_attribute_problems(parse_filter(text), [decode_event(event.encode())])
-    assert (misread.kind, "(?s)" in misread.message) == ("misread", True)
+    assert (misread.kind, "(?-s)" in misread.message) == ("misread", True)
     assert (absent.kind, "JSON text" in absent.message) == ("absent", True)
 
 
