@@ -3,7 +3,12 @@
 from collections.abc import Mapping, Sequence
 from decimal import Decimal
 from string.templatelib import Template
-from typing import Any, TypedDict
+from typing import TYPE_CHECKING, Any, TypedDict
+
+if TYPE_CHECKING:
+    _FilterText = str | Template
+else:  # Pydantic has no schema for a template string, and a request cannot have one
+    _FilterText = str
 
 AlertPolicy = TypedDict(
     "AlertPolicy",
@@ -17,7 +22,7 @@ AlertPolicy = TypedDict(
         "over": int | float | str | Decimal,
         "keep_window": bool,
         "on_change": bool,
-        "until": str | Template,
+        "until": _FilterText,
         "for": str,  # a keyword, which rules out the class syntax
         "repeat": str,
         "changed": str,

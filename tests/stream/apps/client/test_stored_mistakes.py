@@ -7,7 +7,7 @@ from msgspec.json import encode
 from msgspec.structs import replace
 
 from tests.support.stream.console import run_command
-from tocsin import ValidationError
+from tocsin import ValidationError, parse_filter
 from tocsin.schemas.codecs.json_codec import decode_subscription
 from tocsin.stream.records.entries import merge, write_entry
 from tocsin.testing import MemoryClient
@@ -23,7 +23,7 @@ def test_a_client_keeps_and_pauses_a_stored_mistake_but_writes_none():
         result = client.replace({"old": WRONG, "new": "a = 1"})
         assert (result.unchanged, b"01067" in encode(result)) == (1, True)
         for records in ({"old": WRONG | {"priority": 1}}, {"old": WRONG, "copy": WRONG}):
-            with pytest.raises(ValidationError, match="'lee'"):
+            with pytest.raises(ValidationError, match="01067"):
                 client.replace(records)
         with pytest.raises(ValidationError, match="01067"):
             client.subscribe("copy", WRONG["filter"])
@@ -31,9 +31,14 @@ def test_a_client_keeps_and_pauses_a_stored_mistake_but_writes_none():
         assert [(one.id, one.paused) for one in client.subscriptions()] == [("new", False), ("old", True)]
 
 
-def test_an_import_restores_a_mistake_with_a_warning():
-    done = run_command("index", "import", "-", "--check", stdin=json.dumps({"id": "old", **WRONG}))
-    assert (done.returncode, "01067" in done.stderr) == (0, True)
+def test_an_import_rejects_a_mistake_in_text_and_restores_it_from_an_export():
+    text = json.dumps({"id": "old", **WRONG})
+    done = run_command("index", "import", "-", "--check", stdin=text)
+    assert done.returncode != 0
+    assert "01067" in done.stderr
+    exported = json.dumps({"id": "old", "expression": parse_filter(WRONG["filter"])})
+    done = run_command("index", "import", "-", "--check", stdin=exported)
+    assert (done.returncode, "'lee'" in done.stderr) == (0, True)
 
 
 def test_a_rebuild_keeps_the_form_in_which_a_record_was_accepted():

@@ -265,10 +265,7 @@ def test_an_id_outside_the_prefix_and_a_prefix_without_a_separator_are_rejected_
     assert caught.value.code == "key.prefix"
 
 
-@pytest.mark.filterwarnings("ignore::tocsin.AmbiguousQueryWarning")
-def test_a_proven_mistake_is_written_only_if_the_topic_has_that_record(job, client):
-    job.write("old", "zip = 01067")  # no job has read it, so it counts as changed
-    assert client.replace({"old": "zip = 01067"}, wait=False).changed == 1
-    for records in ({"old": "zip = 01068"}, {"old": "zip = 01067", "copy": "zip = 01067"}):
-        with pytest.raises(tocsin.ValidationError, match="leading zero"):
-            client.replace(records, wait=False)
+def test_a_proven_mistake_that_the_job_has_not_accepted_is_not_written(job, client):
+    job.write("old", "zip = 01067")  # the job will reject it too
+    with pytest.raises(tocsin.ValidationError, match="leading zero"):
+        client.replace({"old": "zip = 01067"}, wait=False)
