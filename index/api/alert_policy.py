@@ -3,7 +3,7 @@
 from collections.abc import Mapping, Sequence
 from decimal import Decimal
 from string.templatelib import Template
-from typing import TYPE_CHECKING, Any, TypedDict
+from typing import TYPE_CHECKING, Any, TypedDict  # noqa: TID251 - it chooses a type, not an import
 
 if TYPE_CHECKING:
     _FilterText = str | Template
