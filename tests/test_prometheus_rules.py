@@ -11,7 +11,7 @@ import pytest
 import yaml
 from prometheus_client import generate_latest
 
-from tests.support.schemas.reason_codes import PAGE
+from tests.support.schemas.reason_codes import PAGE, documented_codes
 from tocsin.stream.monitoring.instruments import Instruments
 
 FILE = Path(__file__).parents[1] / "deploy" / "prometheus-rules.yml"
@@ -90,7 +90,7 @@ def test_every_rule_has_a_case_and_reads_series_that_start_at_zero():
 
 def test_every_reason_has_a_counter_before_its_first_dead_letter():
     tables = PAGE.read_text().split("\n## Invalid records\n")[1].split("\n## Retired codes\n")[0]
-    documented = set(re.findall(r"^\| `([a-z]+\.\w+)` \|", tables, re.MULTILINE))
+    documented = set(re.findall(r"^\| `([a-z]+\.\w+)` \|", tables, re.MULTILINE)) - set(documented_codes("Warnings"))
     started = set(re.findall(r'reason="(.*?)",topic="(.*?)"', "\n".join(fresh_series())))
     assert {reason for reason, _ in started} == documented, "update stream/monitoring/reasons.py"
     assert {("event.json", "events"), ("filter.syntax", "subscriptions")} <= started

@@ -34,6 +34,9 @@ _CALCULATION: Final = re.compile(
 )
 """A quotient or a difference without spaces."""
 
+_find_joining_sign = re.compile(r"[/-](?<=[\w.].)\w").search
+"""A quick test that each `_CALCULATION` passes."""
+
 _DOMAIN: Final = re.compile(r"(?:\.(?:com|org|edu|gov)|(?:kubernetes|k8s)\.io)\Z|(?:labels|annotations)\.\w+\.\w")
 """Other endings are common in the names of numbers, as in ``price.net`` and ``disk.io``."""
 
@@ -65,7 +68,7 @@ def find_misleading_leaves(
 
 def find_unquoted_names(text: str, suspects: Sequence[SignedLeaf]) -> Iterator[Rejection]:
     """Yield a `Rejection` for each name that is read as a calculation, such as ``example.org/team`` or ``eth-0``."""
-    calculations = [leaf for leaf, _ in suspects if has_arithmetic(leaf)] if "/" in text or "-" in text else []
+    calculations = [leaf for leaf, _ in suspects if has_arithmetic(leaf)] if _find_joining_sign(text) else []
     if not calculations:
         return
     mistyped = {subject_name(leaf) for leaf in calculations if describe_types(leaf)}
